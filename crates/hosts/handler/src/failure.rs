@@ -2,11 +2,9 @@
 //! object.
 
 use crate::protocol::RequestType;
-use crate::transport::{Cause, LARGEST_ANSWER, NoReply};
 use formwork_core_model::{ErrorCode, Json, OperationErrorCode, TypeName};
 use formwork_plugin::{Operation, PluginError, ProgressResult};
 use serde_json::json;
-use std::time::Duration;
 
 /// Whether a request that failed may have had an effect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -25,18 +23,6 @@ pub(crate) struct Reason {
     /// The cause, worded as the end of a sentence.
     pub(crate) detail: String,
     pub(crate) effect: Effect,
-}
-
-impl Reason {
-    /// The reason for a request that got no response. It may have had an effect if it was sent.
-    pub(crate) fn no_reply(failure: NoReply, timeout: Duration) -> Self {
-        let detail = match failure.cause {
-            Cause::TimedOut => format!("request timed out after {}ms", timeout.as_millis()),
-            Cause::TooLarge => format!("response body was larger than {LARGEST_ANSWER} bytes"),
-            Cause::Failed(error) => format!("request failed: {error}"),
-        };
-        Self { detail, effect: if failure.sent { Effect::Unknown } else { Effect::None } }
-    }
 }
 
 /// A request that failed.
@@ -89,40 +75,46 @@ impl From<HandlerFailure> for PluginError {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::endpoint::Endpoint;
+    use crate::transport::{LARGEST_ANSWER, no_reply};
+    use formwork_http::Error;
+    use std::time::Duration;
 
-    fn failure(cause: Cause, sent: bool) -> HandlerFailure {
+    fn failure(error: &Error) -> HandlerFailure {
+        let endpoint = Endpoint::parse("https://handler.invalid/").expect("a URL");
         HandlerFailure {
             type_name: "channel".into(),
             request: RequestType::Create,
-            reason: Reason::no_reply(NoReply { cause, sent }, Duration::from_millis(1500)),
+            reason: no_reply(error, &endpoint, Duration::from_millis(1500)),
         }
     }
 
     #[test]
     fn failures_read_as_the_behaviour_says() {
         let shown = [
-            failure(Cause::TimedOut, true),
-            failure(Cause::TooLarge, true),
-            failure(Cause::Failed("connection refused".into()), false),
+            failure(&Error::Timeout { connected: true }),
+            failure(&Error::TooLarge { limit: LARGEST_ANSWER }),
+            failure(&Error::Connect { proxy: None, source: std::io::Error::other("connection refused") }),
         ]
         .map(|failure| format!("{:?}: {}", failure.reason.effect, failure.message()));
         insta::assert_snapshot!(shown.join("\n"), @r"
         Unknown: Formation handler for 'channel' failed on create: request timed out after 1500ms
         Unknown: Formation handler for 'channel' failed on create: response body was larger than 1048576 bytes
-        None: Formation handler for 'channel' failed on create: request failed: connection refused
+        None: Formation handler for 'channel' failed on create: request failed: cannot reach https://handler.invalid/: connection refused
         ");
     }
 
     #[test]
     fn only_an_unsent_or_refused_request_is_certain_to_have_done_nothing() {
-        let code = |sent| failure(Cause::TimedOut, sent).into_result(Operation::Create).error_code;
+        let code =
+            |connected| failure(&Error::Timeout { connected }).into_result(Operation::Create).error_code;
         assert_eq!(code(false), Some(OperationErrorCode::AccessDenied));
         assert_eq!(code(true), Some(OperationErrorCode::InternalFailure));
     }
 
     #[test]
     fn a_result_carries_the_code_that_people_know_and_the_facts() {
-        let result = failure(Cause::TimedOut, true).into_result(Operation::Create);
+        let result = failure(&Error::Timeout { connected: true }).into_result(Operation::Create);
         assert_eq!(result.failure_code.as_deref(), Some("FORMATION_HANDLER_FAILED"));
         assert_eq!(result.failure_meta, Some(json!({"resource_type": "channel", "request_type": "create"})));
     }

@@ -31,11 +31,7 @@ pub(crate) struct HandlerPlugin {
 
 /// One request, before it is signed.
 struct Call<'a> {
-    request: RequestType,
-    logical_id: &'a str,
-    project: Option<&'a str>,
-    id: Option<&'a NativeId>,
-    properties: Option<&'a Json>,
+    body: Body<'a>,
     /// The idempotency key.
     key: String,
     /// The request's timeout.
@@ -60,18 +56,8 @@ impl ResourcePlugin for HandlerPlugin {
         if let Some(schema_failure) = self.schema_failure(operation, &request.properties, &[]) {
             return Ok(schema_failure);
         }
-        let call =
-            Call { properties: Some(request.properties.expose()), ..self.call(RequestType::Create, context) };
-        let answer = self.send(call).await;
-        let made = answer
-            .and_then(|answer| self.with_request_context(RequestType::Create, protocol::parse_write(answer)));
-        Ok(match made {
-            Ok(made) => {
-                let sent = Sent { properties: &request.properties, secrets: &request.secret_paths };
-                self.success_result(context, operation, made, sent).await
-            }
-            Err(failure) => failure.into_result(operation),
-        })
+        let sent = Sent { properties: &request.properties, secrets: &request.secret_paths };
+        Ok(self.write(context, operation, self.call(RequestType::Create, context, None), sent).await)
     }
 
     /// Asks the handler for the live object, and merges its outputs into its properties.
@@ -98,22 +84,10 @@ impl ResourcePlugin for HandlerPlugin {
         {
             return Ok(schema_failure);
         }
-        let call = Call {
-            id: Some(&request.native_id),
-            properties: Some(request.desired_properties.expose()),
-            ..self.call(RequestType::Update, context)
-        };
-        let answer = self.send(call).await;
-        let made = answer
-            .and_then(|answer| self.with_request_context(RequestType::Update, protocol::parse_write(answer)));
-        Ok(match made {
-            // If the handler returns another id, the engine recognises that as a replacement.
-            Ok(made) => {
-                let sent = Sent { properties: &request.desired_properties, secrets: &request.secret_paths };
-                self.success_result(context, operation, made, sent).await
-            }
-            Err(failure) => failure.into_result(operation),
-        })
+        let sent = Sent { properties: &request.desired_properties, secrets: &request.secret_paths };
+        let call = self.call(RequestType::Update, context, Some(&request.native_id));
+        // If the handler returns another id, the engine recognises that as a replacement.
+        Ok(self.write(context, operation, call, sent).await)
     }
 
     /// Asks the handler to delete the object. The members of a successful response are ignored.
@@ -122,8 +96,8 @@ impl ResourcePlugin for HandlerPlugin {
         context: &CallContext,
         request: DeleteRequest,
     ) -> Result<ProgressResult, PluginError> {
-        let call = Call { id: Some(&request.native_id), ..self.call(RequestType::Delete, context) };
-        Ok(match self.send(call).await {
+        let call = self.call(RequestType::Delete, context, Some(&request.native_id));
+        Ok(match self.send(call, Ok).await {
             Ok(_) => ProgressResult::deleted(request.native_id),
             Err(failure) => failure.into_result(Operation::Delete),
         })
@@ -134,17 +108,16 @@ impl ResourcePlugin for HandlerPlugin {
         if !self.custom.validates() {
             return Ok(Vec::new());
         }
-        let call = Call {
-            request: RequestType::Validate,
+        let body = Body {
+            request_type: RequestType::Validate,
+            resource_type: self.custom.name.as_str(),
             logical_id: request.label.as_str(),
-            project: None,
-            id: None,
+            project_id: None,
+            physical_resource_id: None,
             properties: Some(request.properties.expose()),
-            key: random_idempotency_key(),
-            within: self.custom.handler.timeout,
         };
-        let answer = self.send(call).await?;
-        let problems = self.with_request_context(RequestType::Validate, protocol::problems(&answer))?;
+        let call = Call { body, key: random_idempotency_key(), within: self.custom.handler.timeout };
+        let problems = self.send(call, |answer| protocol::problems(&answer)).await?;
         let problem = |(path, message)| PropertyProblem { path, message };
         Ok(problems.into_iter().map(problem).collect())
     }
@@ -157,31 +130,34 @@ struct Sent<'a> {
 }
 
 impl HandlerPlugin {
-    /// Builds a request without an id or properties. Its idempotency key is the call's client token, if there is one.
-    fn call<'a>(&self, request: RequestType, context: &'a CallContext) -> Call<'a> {
-        Call {
-            request,
+    /// Builds a request without properties. Its idempotency key is the call's client token, if there is one.
+    fn call<'a>(
+        &'a self,
+        request_type: RequestType,
+        context: &'a CallContext,
+        id: Option<&'a NativeId>,
+    ) -> Call<'a> {
+        let body = Body {
+            request_type,
+            resource_type: self.custom.name.as_str(),
             logical_id: context.label.as_ref().map_or("", |label| label.as_str()),
-            project: Some(context.project.as_str()),
-            id: None,
+            project_id: Some(context.project.as_str()),
+            physical_resource_id: id.map(NativeId::as_str),
             properties: None,
-            key: context.token.map_or_else(random_idempotency_key, |token| token.to_string()),
-            within: self.custom.handler.timeout,
-        }
+        };
+        let key = context.token.map_or_else(random_idempotency_key, |token| token.to_string());
+        Call { body, key, within: self.custom.handler.timeout }
     }
 
-    /// Signs and sends a request, and returns the JSON object of a successful response.
-    async fn send(&self, call: Call<'_>) -> Result<Map<String, Json>, HandlerFailure> {
+    /// Signs and sends a request, and parses the JSON object of a successful response.
+    async fn send<T>(
+        &self,
+        call: Call<'_>,
+        parse: impl FnOnce(Map<String, Json>) -> Result<T, Reason> + Send,
+    ) -> Result<T, HandlerFailure> {
         let custom = &self.custom;
-        let body = Body {
-            request_type: call.request,
-            resource_type: custom.name.as_str(),
-            logical_id: call.logical_id,
-            project_id: call.project,
-            physical_resource_id: call.id.map(NativeId::as_str),
-            properties: call.properties,
-        };
-        let body = body.bytes();
+        let request = call.body.request_type;
+        let body = call.body.bytes();
         // The clock counts milliseconds, and a signature carries seconds.
         let signed = signature(&custom.handler.secret, (self.now)().0.div_euclid(1000), &body);
         let post = Post {
@@ -190,19 +166,12 @@ impl HandlerPlugin {
             body,
             timeout: call.within,
         };
-        let reply = self.transport.post(post).await;
-        let reply = reply.map_err(|failure| Reason::no_reply(failure, call.within));
-        self.with_request_context(call.request, reply.and_then(|reply| protocol::parse_reply(&reply)))
-    }
-
-    /// Adds the type and the kind of request to a failure.
-    fn with_request_context<T>(
-        &self,
-        request: RequestType,
-        read: Result<T, Reason>,
-    ) -> Result<T, HandlerFailure> {
-        let type_name = self.custom.name.clone();
-        read.map_err(|reason| HandlerFailure { type_name, request, reason })
+        let answer = self.transport.post(post).await.and_then(|reply| protocol::parse_reply(&reply));
+        answer.and_then(parse).map_err(|reason| HandlerFailure {
+            type_name: custom.name.clone(),
+            request,
+            reason,
+        })
     }
 
     /// Validates the resolved properties against the whole schema, and returns the failure to report if they violate
@@ -232,27 +201,26 @@ impl HandlerPlugin {
         id: &NativeId,
         within: Duration,
     ) -> Result<ReadResponse, HandlerFailure> {
-        let call = Call {
-            id: Some(id),
-            // Each read gets a fresh key, because a cached response would hide drift.
-            key: random_idempotency_key(),
-            within,
-            ..self.call(RequestType::Read, context)
-        };
-        let answer = self.send(call).await?;
-        self.with_request_context(RequestType::Read, protocol::parse_read(answer, id))
+        // Each read gets a fresh key, because a cached response would hide drift.
+        let key = random_idempotency_key();
+        let call = Call { key, within, ..self.call(RequestType::Read, context, Some(id)) };
+        self.send(call, |answer| protocol::parse_read(answer, id)).await
     }
 
-    /// Builds the result of a successful create or update. If the type can be read, the live object is recorded: the
+    /// Sends a create or an update, and builds its result. If the type can be read, the live object is recorded: the
     /// handler's normalisation of a value then does not count as drift, and references use the live outputs.
-    async fn success_result(
+    async fn write<'a>(
         &self,
         context: &CallContext,
         operation: Operation,
-        made: WriteResponse,
-        sent: Sent<'_>,
+        mut call: Call<'a>,
+        sent: Sent<'a>,
     ) -> ProgressResult {
-        let WriteResponse { id, outputs } = made;
+        call.body.properties = Some(sent.properties.expose());
+        let WriteResponse { id, outputs } = match self.send(call, protocol::parse_write).await {
+            Ok(made) => made,
+            Err(failure) => return failure.into_result(operation),
+        };
         let found = if self.custom.reads() {
             let within = LONGEST_LOOK.min(self.custom.handler.timeout);
             let found = self.read_object(context, &id, within).await;

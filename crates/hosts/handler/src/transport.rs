@@ -4,6 +4,7 @@
 //! twice, and a failure says whether anything was sent.
 
 use crate::endpoint::Endpoint;
+use crate::failure::{Effect, Reason};
 use bytes::Bytes;
 use formwork_http::header::{HeaderMap, HeaderName, HeaderValue, InvalidHeaderValue};
 use formwork_http::{Client, Error, Limits, Method, Proxies, Request, Roots, StatusCode, with_causes};
@@ -29,25 +30,6 @@ pub(crate) struct Reply {
     pub(crate) body: Bytes,
 }
 
-/// Why there is no response.
-#[derive(Debug)]
-pub(crate) struct NoReply {
-    pub(crate) cause: Cause,
-    /// Whether the request may have been received.
-    pub(crate) sent: bool,
-}
-
-/// The kind of a transport failure.
-#[derive(Debug)]
-pub(crate) enum Cause {
-    /// The timeout passed.
-    TimedOut,
-    /// The response is larger than [`LARGEST_ANSWER`].
-    TooLarge,
-    /// The connection failed, with this message.
-    Failed(String),
-}
-
 /// Sends requests to handlers.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Transport(Client);
@@ -59,17 +41,30 @@ impl Transport {
     }
 
     /// Sends a request, once.
-    pub(crate) async fn post(&self, post: Post<'_>) -> Result<Reply, NoReply> {
+    pub(crate) async fn post(&self, post: Post<'_>) -> Result<Reply, Reason> {
         let Post { endpoint, headers, body, timeout } = post;
         let headers = header_map(&headers)
-            .map_err(|error| NoReply { cause: Cause::Failed(error.to_string()), sent: false })?;
+            .map_err(|error| Reason { detail: format!("request failed: {error}"), effect: Effect::None })?;
         let request = Request { method: Method::POST, url: endpoint.url(), headers, body };
         let limits = Limits { deadline: Instant::now() + timeout, max_body: LARGEST_ANSWER };
         match self.0.exchange(request, limits).await {
             Ok(response) => Ok(Reply { status: response.status(), body: response.into_body() }),
-            Err(error) => Err(NoReply { cause: cause(&error, endpoint), sent: error.may_have_been_sent() }),
+            Err(error) => Err(no_reply(&error, endpoint, timeout)),
         }
     }
+}
+
+/// The reason for a request that got no response. It may have had an effect if it was sent.
+pub(crate) fn no_reply(error: &Error, endpoint: &Endpoint, timeout: Duration) -> Reason {
+    let unreachable = |cause: String| format!("request failed: cannot reach {endpoint}: {cause}");
+    let detail = match error {
+        Error::Timeout { .. } => format!("request timed out after {}ms", timeout.as_millis()),
+        Error::TooLarge { .. } => format!("response body was larger than {LARGEST_ANSWER} bytes"),
+        Error::Broken(_) => format!("request failed: {}", with_causes(error)),
+        Error::Connect { proxy: None, source } => unreachable(with_causes(source)),
+        Error::Connect { .. } | Error::Proxy(_) => unreachable(with_causes(error)),
+    };
+    Reason { detail, effect: if error.may_have_been_sent() { Effect::Unknown } else { Effect::None } }
 }
 
 /// Combines the headers that every request has with a request's `own`.
@@ -82,21 +77,6 @@ fn header_map(own: &[(&'static str, String)]) -> Result<HeaderMap, InvalidHeader
         headers.insert(name, HeaderValue::from_str(value)?);
     }
     Ok(headers)
-}
-
-/// Classifies an error of the HTTP client.
-fn cause(error: &Error, endpoint: &Endpoint) -> Cause {
-    match error {
-        Error::Timeout { .. } => Cause::TimedOut,
-        Error::TooLarge { .. } => Cause::TooLarge,
-        Error::Broken(_) => Cause::Failed(with_causes(error)),
-        Error::Connect { proxy: None, source } => {
-            Cause::Failed(format!("cannot reach {endpoint}: {}", with_causes(source)))
-        }
-        Error::Connect { .. } | Error::Proxy(_) => {
-            Cause::Failed(format!("cannot reach {endpoint}: {}", with_causes(error)))
-        }
-    }
 }
 
 #[cfg(test)]
@@ -114,7 +94,7 @@ mod tests {
         })
     }
 
-    async fn post_with(transport: &Transport, url: &str, timeout_millis: u64) -> Result<Reply, NoReply> {
+    async fn post_with(transport: &Transport, url: &str, timeout_millis: u64) -> Result<Reply, Reason> {
         let endpoint = Endpoint::parse(url).expect("a URL");
         let post = Post {
             endpoint: &endpoint,
@@ -125,7 +105,7 @@ mod tests {
         transport.post(post).await
     }
 
-    async fn post(url: &str, timeout_millis: u64) -> Result<Reply, NoReply> {
+    async fn post(url: &str, timeout_millis: u64) -> Result<Reply, Reason> {
         post_with(&Transport::default(), url, timeout_millis).await
     }
 
@@ -134,8 +114,11 @@ mod tests {
         let closed = ClosedPort::reserve();
         let url = format!("{}/", closed.url());
         let failure = post(&format!("{url}?key=canary"), 60_000).await.expect_err("nobody is there");
-        let NoReply { cause: Cause::Failed(message), sent: false } = failure else { panic!("{failure:?}") };
-        assert!(message.starts_with(&format!("cannot reach {url}: Connection refused")), "{message}");
+        let Reason { detail: message, effect: Effect::None } = failure else { panic!("{failure:?}") };
+        assert!(
+            message.starts_with(&format!("request failed: cannot reach {url}: Connection refused")),
+            "{message}"
+        );
     }
 
     #[tokio::test]
@@ -152,9 +135,11 @@ mod tests {
         let mut millis = 1_000;
         loop {
             match post(Server::silent().url(), millis).await.expect_err("no answer") {
-                NoReply { cause: Cause::TimedOut, sent: true } => break,
+                Reason { detail, effect: Effect::Unknown } if detail.starts_with("request timed out") => {
+                    break;
+                }
                 // A slow machine may need longer to connect.
-                NoReply { sent: false, .. } if millis < 60_000 => millis *= 4,
+                Reason { effect: Effect::None, .. } if millis < 60_000 => millis *= 4,
                 failure => panic!("{failure:?}"),
             }
         }
@@ -168,7 +153,8 @@ mod tests {
             b"HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\n\r\nzz\r\n",
         ] {
             let failure = post(answering(answer).url(), 60_000).await.expect_err("no answer");
-            assert!(matches!(failure, NoReply { cause: Cause::Failed(_), sent: true }), "{failure:?}");
+            assert!(failure.detail.starts_with("request failed: "), "{failure:?}");
+            assert_eq!(failure.effect, Effect::Unknown);
         }
     }
 
@@ -176,6 +162,7 @@ mod tests {
     async fn more_than_the_bound_is_not_read() {
         let server = answering(b"HTTP/1.1 200 OK\r\ncontent-length: 99999999\r\n\r\n");
         let failure = post(server.url(), 60_000).await.expect_err("too much");
-        assert!(matches!(failure, NoReply { cause: Cause::TooLarge, sent: true }), "{failure:?}");
+        assert!(failure.detail.starts_with("response body was larger"), "{failure:?}");
+        assert_eq!(failure.effect, Effect::Unknown);
     }
 }
