@@ -48,7 +48,7 @@ pub enum RegistrationError {
         reason: serde_json::Error,
     },
     /// It is not a registration file, or some of its entries are wrong. All that is wrong is here.
-    #[error("{}", ProblemLines { file, problems })]
+    #[error("{}", problem_lines(file, problems))]
     Invalid {
         /// The file.
         file: PathBuf,
@@ -75,21 +75,10 @@ impl fmt::Display for Problem {
     }
 }
 
-/// One line per problem, each of which names the file.
-struct ProblemLines<'a> {
-    file: &'a Path,
-    problems: &'a [Problem],
-}
-
-impl fmt::Display for ProblemLines<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (number, problem) in self.problems.iter().enumerate() {
-            let line_break = if number == 0 { "" } else { "\n" };
-            let file = self.file.display();
-            write!(f, "{line_break}Invalid formation resource type config ({file}): {problem}")?;
-        }
-        Ok(())
-    }
+/// One line for each problem, which names the file.
+fn problem_lines(file: &Path, problems: &[Problem]) -> String {
+    let line = |problem| format!("Invalid formation resource type config ({}): {problem}", file.display());
+    problems.iter().map(line).collect::<Vec<_>>().join("\n")
 }
 
 /// The built-in types and the environment that a registration file is checked against.

@@ -42,31 +42,20 @@ const STRUCTURAL: [&str; 9] = [
 ];
 
 /// Why a schema can't be used, as the end of a sentence about `schema`.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum UnusableSchema {
     /// It is not an object schema.
+    #[error("`schema` must be an object schema with a `properties` map")]
     NotAnObjectSchema,
     /// It is no valid JSON Schema.
+    #[error("`schema` is not a valid JSON Schema: {0}")]
     Invalid(String),
     /// Validating against it could cost too much. The string completes a sentence about the schema.
+    #[error("`schema` {0}")]
     TooLarge(String),
     /// It requires a property that it does not declare.
+    #[error("`schema` requires '{0}', which it does not declare")]
     RequiresUndeclared(String),
-}
-
-impl fmt::Display for UnusableSchema {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::NotAnObjectSchema => {
-                f.write_str("`schema` must be an object schema with a `properties` map")
-            }
-            Self::Invalid(why) => write!(f, "`schema` is not a valid JSON Schema: {why}"),
-            Self::TooLarge(why) => write!(f, "`schema` {why}"),
-            Self::RequiresUndeclared(name) => {
-                write!(f, "`schema` requires '{name}', which it does not declare")
-            }
-        }
-    }
 }
 
 /// The JSON Schema of a custom type.

@@ -24,51 +24,44 @@ impl Violation {
     /// Converts a validation error to one violation, or to one for each unexpected property.
     pub(crate) fn from_error(error: &ValidationError<'_>) -> Vec<Self> {
         let at = path_of(error.instance_path());
-        let one = |path: Path, code, message| vec![Self { path, code, message }];
-        match error.kind() {
+        let place = place(&at);
+        let (code, message) = match error.kind() {
             ValidationErrorKind::Required { property } => {
                 let path = at.key(as_text(property));
                 let message = format!("`{path}` is required");
-                one(path, ErrorCode::MissingProperty, message)
+                return vec![Self { path, code: ErrorCode::MissingProperty, message }];
             }
             ValidationErrorKind::AdditionalProperties { unexpected }
             | ValidationErrorKind::UnevaluatedProperties { unexpected } => {
                 let named = |name: &String| Self {
                     path: at.key(name.as_str()),
                     code: ErrorCode::UnknownProperty,
-                    message: format!("{} has no field '{name}'", place(&at)),
+                    message: format!("{place} has no field '{name}'"),
                 };
-                unexpected.iter().map(named).collect()
+                return unexpected.iter().map(named).collect();
             }
             ValidationErrorKind::Type { kind } => {
-                let message = format!("{} must be {}", place(&at), expected(kind));
-                one(at, ErrorCode::WrongType, message)
+                (ErrorCode::WrongType, format!("{place} must be {}", expected(kind)))
             }
             ValidationErrorKind::Enum { options } => {
                 let options: Vec<_> = options.as_array().into_iter().flatten().map(as_text).collect();
-                let message = format!("{} must be one of: {}", place(&at), options.join(", "));
-                one(at, ErrorCode::InvalidValue, message)
+                (ErrorCode::InvalidValue, format!("{place} must be one of: {}", options.join(", ")))
             }
             ValidationErrorKind::PropertyNames { .. } => {
-                let message = format!("{} has a member whose name is not allowed", place(&at));
-                one(at, ErrorCode::InvalidValue, message)
+                (ErrorCode::InvalidValue, format!("{place} has a member whose name is not allowed"))
             }
             ValidationErrorKind::AnyOf { .. } | ValidationErrorKind::OneOfNotValid { .. } => {
-                let message =
-                    format!("{} matches none of the alternatives that its schema allows", place(&at));
-                one(at, ErrorCode::InvalidValue, message)
+                let message = format!("{place} matches none of the alternatives that its schema allows");
+                (ErrorCode::InvalidValue, message)
             }
             ValidationErrorKind::OneOfMultipleValid { .. } => {
-                let message =
-                    format!("{} matches several alternatives, but its schema allows only one", place(&at));
-                one(at, ErrorCode::InvalidValue, message)
+                let message = format!("{place} matches several alternatives, but its schema allows only one");
+                (ErrorCode::InvalidValue, message)
             }
-            _ => {
-                // The validator's own message, with the path in place of the value.
-                let message = error.masked_with(place(&at)).to_string();
-                one(at, ErrorCode::InvalidValue, message)
-            }
-        }
+            // The validator's own message, with the path in place of the value.
+            _ => (ErrorCode::InvalidValue, error.masked_with(place).to_string()),
+        };
+        vec![Self { path: at, code, message }]
     }
 }
 
