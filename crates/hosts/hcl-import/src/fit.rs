@@ -230,6 +230,9 @@ impl Translator<'_> {
 
     /// Converts a term to an object with these fields, attribute by attribute.
     fn fit_object(&mut self, term: &Term, fields: &Fields, slot: Slot) -> Translated<Fitted> {
+        let member = |key: &String, ty: Ty| {
+            (key.clone(), term.then(&format!(".getOrNull({})", string(key)), ty).framed(term.element_frame()))
+        };
         let parts: Vec<(String, Term)> = match (&term.form, &term.ty) {
             (Form::Entries(entries), _) => {
                 let part =
@@ -237,20 +240,11 @@ impl Translator<'_> {
                 entries.iter().map(part).collect::<Translated<_>>()?
             }
             (_, Ty::Object(members)) => {
-                let access = |key: &str| format!(".getOrNull({})", string(key));
                 let keys = fields.keys().filter(|key| self.reads.untyped || members.contains_key(*key));
-                let part = |key: &String| {
-                    let ty = members.get(key).cloned().unwrap_or(Ty::Plain);
-                    (key.clone(), term.then(&access(key), ty).framed(term.element_frame()))
-                };
-                keys.map(part).collect()
+                keys.map(|key| member(key, members.get(key).cloned().unwrap_or(Ty::Plain))).collect()
             }
             (_, Ty::Map(_) | Ty::Plain | Ty::Mixed) => {
-                let part = |key: &String| {
-                    let member = term.then(&format!(".getOrNull({})", string(key)), term.ty.element());
-                    (key.clone(), member.framed(term.element_frame()))
-                };
-                fields.keys().map(part).collect()
+                fields.keys().map(|key| member(key, term.ty.element())).collect()
             }
             _ => return Err(needs_value()),
         };

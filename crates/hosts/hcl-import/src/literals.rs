@@ -36,7 +36,7 @@ pub(crate) fn elements(value: &Json) -> Vec<&Json> {
 }
 
 /// The key of a step, if it is written out.
-fn key_of(step: &TraversalOperator) -> Option<Json> {
+pub(crate) fn key_of(step: &TraversalOperator) -> Option<Json> {
     match step {
         TraversalOperator::GetAttr(name) => Some(name.as_str().into()),
         TraversalOperator::LegacyIndex(index) => Some((*index.value()).into()),

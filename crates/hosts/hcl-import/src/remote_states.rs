@@ -189,13 +189,7 @@ fn stack_of<'s>(source: &Source<'s>, declared: &TopLevelBlock, instance: &Instan
 /// The key in the first step, if it is written out, and the other steps.
 fn written_key(steps: Steps<'_>) -> Option<(Json, Steps<'_>)> {
     let (first, rest) = steps.split_first()?;
-    let key = match first.value() {
-        TraversalOperator::GetAttr(name) => name.as_str().into(),
-        TraversalOperator::LegacyIndex(index) => (*index.value()).into(),
-        TraversalOperator::Index(key) => formwork_hcl::literal(key)?,
-        _ => return None,
-    };
-    Some((key, rest))
+    Some((crate::literals::key_of(first.value())?, rest))
 }
 
 /// The names of attributes that expressions select, and other texts.

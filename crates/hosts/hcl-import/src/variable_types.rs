@@ -54,12 +54,9 @@ fn default_of(member: &Member) -> Json {
     conformed(member.default.clone().unwrap_or_default(), &member.kind)
 }
 
-/// The elements of some lists and maps.
+/// The items and members of all the `values`.
 fn elements<'v>(values: &[&'v Json]) -> Vec<&'v Json> {
-    let items = values.iter().copied().filter_map(Json::as_array).flatten();
-    items
-        .chain(values.iter().copied().filter_map(Json::as_object).flat_map(serde_json::Map::values))
-        .collect()
+    values.iter().copied().flat_map(crate::literals::elements).collect()
 }
 
 impl Translator<'_> {

@@ -176,11 +176,7 @@ fn set_key(value: &Json) -> String {
 }
 
 fn has_null(value: &Json) -> bool {
-    match value {
-        Json::Array(items) => items.iter().any(has_null),
-        Json::Object(members) => members.values().any(has_null),
-        other => other.is_null(),
-    }
+    value.is_null() || elements(value).into_iter().any(has_null)
 }
 
 impl Translator<'_> {
