@@ -8,6 +8,7 @@ mod rust_sdk;
 
 pub use go::{go_files, go_sdk, go_sdk_modules};
 
+use pkl_data::identifier::is_identifier;
 use std::path::PathBuf;
 
 /// A file of the tutorial's plugin, by its path there.
@@ -88,94 +89,52 @@ pub enum NameError {
     Keyword(String),
 }
 
-/// The keywords of Pkl and of Rust, and the names that Cargo forbids for a binary.
+/// The keywords of Rust that Pkl lacks, and the names that Cargo forbids for a binary.
 const KEYWORDS: &[&str] = &[
-    "abstract",
     "alloc",
-    "amends",
-    "as",
     "async",
     "await",
     "become",
     "box",
     "break",
     "build",
-    "case",
-    "class",
-    "const",
     "continue",
     "core",
     "crate",
-    "delete",
     "deps",
     "do",
     "dyn",
-    "else",
     "enum",
     "examples",
-    "extends",
     "extern",
-    "external",
-    "false",
     "final",
-    "fixed",
     "fn",
-    "for",
-    "function",
     "gen",
-    "hidden",
-    "if",
     "impl",
-    "import",
-    "in",
     "incremental",
-    "is",
-    "let",
-    "local",
     "loop",
     "macro",
     "match",
     "mod",
-    "module",
     "move",
     "mut",
-    "new",
-    "nothing",
-    "null",
-    "open",
-    "out",
-    "outer",
-    "override",
     "priv",
-    "protected",
     "pub",
-    "read",
-    "record",
     "ref",
     "return",
     "self",
     "static",
     "std",
     "struct",
-    "super",
-    "switch",
     "test",
-    "this",
-    "throw",
-    "trace",
     "trait",
-    "true",
     "try",
     "type",
-    "typealias",
     "typeof",
-    "unknown",
     "unsafe",
     "unsized",
     "use",
-    "vararg",
     "virtual",
-    "when",
     "where",
     "while",
     "yield",
@@ -215,7 +174,7 @@ impl Name {
         if matches!(text, "formae" | "formwork" | "pkl") {
             return Err(NameError::Taken(text.to_owned()));
         }
-        if KEYWORDS.contains(&text) {
+        if KEYWORDS.contains(&text) || !is_identifier(&text.replace('-', "_")) {
             return Err(NameError::Keyword(text.to_owned()));
         }
         Ok(Self { name: text.to_owned(), namespace: text.replace('-', "").to_uppercase() })
