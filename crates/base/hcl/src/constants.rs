@@ -18,27 +18,17 @@ const BUDGET: usize = 1 << 20;
 /// The part of the budget that each expression uses.
 const STEP_COST: usize = 200;
 
-/// The value of a block's argument, if it follows from literals, locals and variables. Without `inputs`, no variable is known.
-pub(crate) fn constant(
-    configuration: &Configuration,
-    inputs: Option<&Inputs>,
-    block: &TopLevelBlock,
-    name: &str,
-) -> Option<Value> {
-    Scope::new(configuration, inputs).argument(block, name)
-}
-
 /// The names that have constant values in one instance of a block. Each method returns `None` for any other value.
 #[derive(Clone)]
 pub(crate) struct Scope<'a> {
     configuration: &'a Configuration,
-    inputs: Option<&'a Inputs>,
+    inputs: &'a Inputs,
     /// The values of names such as `each.key`.
     others: BTreeMap<&'static str, Value>,
 }
 
 impl<'a> Scope<'a> {
-    pub(crate) fn new(configuration: &'a Configuration, inputs: Option<&'a Inputs>) -> Self {
+    pub(crate) fn new(configuration: &'a Configuration, inputs: &'a Inputs) -> Self {
         Self { configuration, inputs, others: BTreeMap::new() }
     }
 
@@ -207,7 +197,7 @@ impl Evaluation<'_> {
                 self.argument(block, name)
             }
             "var" => {
-                if let Some(passed) = self.scope.inputs?.get(name) {
+                if let Some(passed) = self.scope.inputs.get(name) {
                     return passed.clone();
                 }
                 let block = configuration.of_kind("variable").find(|block| block.label(0) == Some(name))?;

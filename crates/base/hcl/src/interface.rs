@@ -1,6 +1,6 @@
 //! The variables and outputs of a module, and the modules and providers that it needs.
 
-use crate::constants::{self, constant};
+use crate::constants::{self, Scope};
 use crate::types::key_name;
 use crate::{Configuration, HclError, Inputs, TopLevelBlock, Type, literal};
 use hcl::edit::expr::{Expression, ObjectKey, TraversalOperator};
@@ -116,29 +116,17 @@ impl Configuration {
         })
     }
 
-    /// The calls of other modules. Their sources and versions may use locals, but no variable.
-    ///
-    /// # Errors
-    /// A source or a version is not a constant string, or two calls have the same name.
-    pub fn calls(&self) -> Result<Vec<Call>, HclError> {
-        self.evaluated_calls(None)
-    }
-
     /// The calls of a module that gets these inputs. Its other variables have their defaults.
     ///
     /// # Errors
-    /// As for [`Self::calls`].
-    pub fn calls_given(&self, inputs: &Inputs) -> Result<Vec<Call>, HclError> {
-        self.evaluated_calls(Some(inputs))
-    }
-
-    /// Reads the `module` blocks, and evaluates their constant arguments. Without `given`, no variable is known.
-    fn evaluated_calls(&self, given: Option<&Inputs>) -> Result<Vec<Call>, HclError> {
+    /// A source or a version is not a constant string, or two calls have the same name.
+    pub fn calls_given(&self, given: &Inputs) -> Result<Vec<Call>, HclError> {
+        let scope = Scope::new(self, given);
         self.read_named_blocks("module", |name, block| {
             let mut inputs = Inputs::new();
             for argument in block.block.body.attributes() {
                 let key = argument.key.as_str();
-                inputs.insert(key.to_owned(), constant(self, given, block, key));
+                inputs.insert(key.to_owned(), scope.argument(block, key));
             }
             let string = |key: &str| {
                 let value = inputs.get(key).and_then(Option::as_ref).and_then(constants::text);

@@ -65,7 +65,7 @@ impl Search<'_> {
         let modules = self.modules;
         let Some(ModuleCode { configuration, path }) = modules.get(key) else { return };
         self.visits += 1;
-        let scope = Scope::new(configuration, Some(inputs))
+        let scope = Scope::new(configuration, inputs)
             .with("terraform.workspace", self.workspace.into())
             .with("tofu.workspace", self.workspace.into())
             .with("path.root", ".".into())

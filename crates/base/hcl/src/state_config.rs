@@ -148,7 +148,7 @@ fn backend_in(settings: &TopLevelBlock, scope: &Scope<'_>) -> Option<(String, In
 impl Configuration {
     /// The type of the backend that a root declares, and its settings by name.
     pub fn backend(&self, inputs: &Inputs) -> Option<(String, Inputs)> {
-        let scope = Scope::new(self, Some(inputs));
+        let scope = Scope::new(self, inputs);
         // An override file comes last, and wins.
         self.of_kind("terraform").filter_map(|block| backend_in(block, &scope)).last()
     }

@@ -107,7 +107,7 @@ fn mistakes_name_their_file_and_line() {
         ("a = 1", "line 1: an argument must be inside a block"),
     ] {
         let error = parse(&[("main.tf", text)])
-            .and_then(|parsed| parsed.variables().and(parsed.calls()))
+            .and_then(|parsed| parsed.variables().and(parsed.calls_given(&Inputs::new())))
             .expect_err(text);
         assert_eq!(error.to_string(), format!("`main.tf`, {expected}"));
     }
