@@ -2,16 +2,16 @@
 
 use super::Tls;
 use super::certificate::Certificate;
-use std::future::Future;
+use futures_util::future::BoxFuture;
 use std::io;
 use std::pin::Pin;
 use std::sync::atomic::Ordering;
 use std::task::{Context, Poll};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio_postgres::tls::{ChannelBinding, MakeTlsConnect, TlsConnect, TlsStream};
+use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream as RustlsStream;
 use tokio_rustls::rustls::pki_types::ServerName;
-use tokio_rustls::{Connect, TlsConnector};
 
 impl<S: AsyncRead + AsyncWrite + Unpin + Send + 'static> MakeTlsConnect<S> for Tls {
     type Stream = Stream<S>;
@@ -35,22 +35,12 @@ pub struct Handshake {
 impl<S: AsyncRead + AsyncWrite + Unpin + Send + 'static> TlsConnect<S> for Handshake {
     type Stream = Stream<S>;
     type Error = io::Error;
-    type Future = Handshaking<S>;
+    type Future = BoxFuture<'static, io::Result<Stream<S>>>;
 
-    fn connect(self, stream: S) -> Handshaking<S> {
+    fn connect(self, stream: S) -> Self::Future {
         self.tls.used.store(true, Ordering::Relaxed);
-        Handshaking(TlsConnector::from(self.tls.config).connect(self.name, stream))
-    }
-}
-
-/// The future of a handshake in progress.
-pub struct Handshaking<S>(Connect<S>);
-
-impl<S: AsyncRead + AsyncWrite + Unpin> Future for Handshaking<S> {
-    type Output = io::Result<Stream<S>>;
-
-    fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
-        Pin::new(&mut self.0).poll(context).map(|stream| stream.map(|stream| Stream(Box::new(stream))))
+        let handshake = TlsConnector::from(self.tls.config).connect(self.name, stream);
+        Box::pin(async move { Ok(Stream(Box::new(handshake.await?))) })
     }
 }
 
