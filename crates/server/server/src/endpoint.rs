@@ -2,6 +2,7 @@
 
 use crate::app::App;
 use crate::parameter::Parameter;
+use crate::routing::MethodHandler;
 use axum::http::Method;
 use axum::routing::MethodRouter;
 use formwork_core_model::Json;
@@ -76,14 +77,13 @@ pub(crate) const PAGING: [Parameter; 2] = [
 impl Endpoint {
     /// An authenticated route with the usual timeout, and without query parameters or a body.
     pub(crate) fn new(
-        method: Method,
         path: impl Into<String>,
         operation_id: impl Into<String>,
         summary: impl Into<String>,
-        handler: MethodRouter<App>,
+        handler: MethodHandler,
     ) -> Self {
         Self {
-            method,
+            method: handler.method,
             path: path.into(),
             unversioned: false,
             documented: true,
@@ -100,13 +100,13 @@ impl Endpoint {
             success: Vec::new(),
             errors: Vec::new(),
             pace: Pace::Prompt,
-            handler,
+            handler: handler.router,
         }
     }
 
     /// A page for a browser, outside the API. Anyone may open it, and an identity provider adds parameters of its own.
-    pub(crate) fn page(method: Method, path: &str, handler: MethodRouter<App>) -> Self {
-        let page = Self::new(method, path, "", "", handler).unversioned().open();
+    pub(crate) fn page(path: &str, handler: MethodHandler) -> Self {
+        let page = Self::new(path, "", "", handler).unversioned().open();
         Self { documented: false, any_query: true, pace: Pace::Stranger, ..page }
     }
 

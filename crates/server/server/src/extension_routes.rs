@@ -14,7 +14,6 @@ use axum::extract::{FromRequestParts, Path, Request, State};
 use axum::http::{HeaderMap, Method, StatusCode, header};
 use axum::response::sse::{Event, KeepAlive, Sse};
 use axum::response::{IntoResponse, Response};
-use axum::routing::MethodFilter;
 use formwork_control::Principal;
 use formwork_core_model::{ErrorCode, Json};
 use futures_util::StreamExt as _;
@@ -48,14 +47,13 @@ pub(crate) fn same_path(one: &str, other: &str) -> bool {
 
 /// The endpoint of route `index` of the extension at `position`.
 fn endpoint(position: usize, index: usize, spec: &RouteSpec) -> Endpoint {
-    let filter = MethodFilter::try_from(spec.method.clone()).unwrap_or(MethodFilter::POST);
-    let handler =
-        on(filter, move |State(app): State<App>, request: Request| answer(app, position, index, request));
-    let mut endpoint =
-        Endpoint::new(spec.method.clone(), spec.path, spec.operation_id, spec.summary, handler)
-            .tag(spec.tag)
-            .query(spec.query.iter().copied())
-            .refuses(&spec.errors);
+    let handler = on(spec.method.clone(), move |State(app): State<App>, request: Request| {
+        answer(app, position, index, request)
+    });
+    let mut endpoint = Endpoint::new(spec.path, spec.operation_id, spec.summary, handler)
+        .tag(spec.tag)
+        .query(spec.query.iter().copied())
+        .refuses(&spec.errors);
     endpoint.permission = spec.permission.map(str::to_owned);
     endpoint.documented = !spec.admission.is_file();
     endpoint.success.clone_from(&spec.answers);

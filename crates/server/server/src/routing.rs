@@ -6,6 +6,7 @@
 use crate::app::App;
 use axum::extract::Request;
 use axum::handler::Handler;
+use axum::http::Method;
 use axum::response::Response;
 use axum::routing::{MethodFilter, MethodRouter};
 use futures_util::future::BoxFuture;
@@ -24,29 +25,34 @@ impl Handler<(), App> for BoxedHandler {
     }
 }
 
-pub(crate) fn on<T>(
-    methods: MethodFilter,
-    handler: impl Handler<T, App, Future = Answer>,
-) -> MethodRouter<App> {
-    axum::routing::on(methods, BoxedHandler(Arc::new(move |request, app| handler.clone().call(request, app))))
+/// A handler, with the one method that it serves.
+pub(crate) struct MethodHandler {
+    pub(crate) method: Method,
+    pub(crate) router: MethodRouter<App>,
 }
 
-pub(crate) fn get<T>(handler: impl Handler<T, App, Future = Answer>) -> MethodRouter<App> {
-    on(MethodFilter::GET, handler)
+pub(crate) fn on<T>(method: Method, handler: impl Handler<T, App, Future = Answer>) -> MethodHandler {
+    let filter = MethodFilter::try_from(method.clone()).unwrap_or(MethodFilter::POST);
+    let boxed = BoxedHandler(Arc::new(move |request, app| handler.clone().call(request, app)));
+    MethodHandler { method, router: axum::routing::on(filter, boxed) }
 }
 
-pub(crate) fn post<T>(handler: impl Handler<T, App, Future = Answer>) -> MethodRouter<App> {
-    on(MethodFilter::POST, handler)
+pub(crate) fn get<T>(handler: impl Handler<T, App, Future = Answer>) -> MethodHandler {
+    on(Method::GET, handler)
 }
 
-pub(crate) fn put<T>(handler: impl Handler<T, App, Future = Answer>) -> MethodRouter<App> {
-    on(MethodFilter::PUT, handler)
+pub(crate) fn post<T>(handler: impl Handler<T, App, Future = Answer>) -> MethodHandler {
+    on(Method::POST, handler)
 }
 
-pub(crate) fn patch<T>(handler: impl Handler<T, App, Future = Answer>) -> MethodRouter<App> {
-    on(MethodFilter::PATCH, handler)
+pub(crate) fn put<T>(handler: impl Handler<T, App, Future = Answer>) -> MethodHandler {
+    on(Method::PUT, handler)
 }
 
-pub(crate) fn delete<T>(handler: impl Handler<T, App, Future = Answer>) -> MethodRouter<App> {
-    on(MethodFilter::DELETE, handler)
+pub(crate) fn patch<T>(handler: impl Handler<T, App, Future = Answer>) -> MethodHandler {
+    on(Method::PATCH, handler)
+}
+
+pub(crate) fn delete<T>(handler: impl Handler<T, App, Future = Answer>) -> MethodHandler {
+    on(Method::DELETE, handler)
 }

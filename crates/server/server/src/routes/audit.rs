@@ -12,7 +12,7 @@ use crate::query::Query;
 use crate::routing::get;
 use crate::views;
 use axum::extract::State;
-use axum::http::{Method, StatusCode};
+use axum::http::StatusCode;
 use formwork_api as wire;
 use formwork_control::{AuditEntry, AuditEvent, AuditFilter, AuditKind};
 use formwork_core_model::{Json, ProjectId};
@@ -62,21 +62,14 @@ const AT_ONCE: usize = 500;
 
 pub(crate) fn endpoints() -> Vec<Endpoint> {
     vec![
+        Endpoint::new("/audit", "listAuditEntries", "List decisions on writes, newest first", get(list))
+            .tag("audit")
+            .permission("audit:ListAuditEntries")
+            .query([PROJECT])
+            .query(PAGING)
+            .answers(200, page_of("AuditEntry"))
+            .refuses(&[400, 401, 403]),
         Endpoint::new(
-            Method::GET,
-            "/audit",
-            "listAuditEntries",
-            "List decisions on writes, newest first",
-            get(list),
-        )
-        .tag("audit")
-        .permission("audit:ListAuditEntries")
-        .query([PROJECT])
-        .query(PAGING)
-        .answers(200, page_of("AuditEntry"))
-        .refuses(&[400, 401, 403]),
-        Endpoint::new(
-            Method::GET,
             "/audit/events",
             "listAuditEvents",
             "Search a project's audit log, with the meaning and the caller's name of each entry",
@@ -87,20 +80,14 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         .query([PROJECT, CALLER, KIND, STACK, FORMATION, ALLOWED, SINCE, UNTIL, BEFORE, LIMIT])
         .answers(200, reference("AuditEvents"))
         .refuses(&[400, 401, 403]),
-        Endpoint::new(
-            Method::GET,
-            "/audit-log",
-            "searchAuditLog",
-            "List decisions by action, newest first",
-            get(search),
-        )
-        .tag("audit")
-        .permission("audit:ListAuditEntries")
-        .query([PROJECT])
-        .query(SEARCH)
-        .query(PAGING)
-        .answers(200, json!({ "type": "object" }))
-        .refuses(&[400, 401, 403]),
+        Endpoint::new("/audit-log", "searchAuditLog", "List decisions by action, newest first", get(search))
+            .tag("audit")
+            .permission("audit:ListAuditEntries")
+            .query([PROJECT])
+            .query(SEARCH)
+            .query(PAGING)
+            .answers(200, json!({ "type": "object" }))
+            .refuses(&[400, 401, 403]),
     ]
 }
 

@@ -12,7 +12,7 @@ use crate::query::Query;
 use crate::routing::{get, post};
 use crate::views;
 use axum::extract::{Request, State};
-use axum::http::{Method, StatusCode};
+use axum::http::StatusCode;
 use formwork_api as wire;
 use formwork_control::{
     CancelSelector, ChangeCounts, CommandQuery, CommandView, HistoryFilter, Principal, Provenance,
@@ -71,17 +71,16 @@ const DEFAULT_RESULTS: usize = 50;
 const MOST: usize = 200;
 
 pub(crate) fn endpoints() -> Vec<Endpoint> {
-    let route = |method, path: &str, id: &str, summary: &str, handler| {
-        Endpoint::new(method, path, id, summary, handler).tag("formae")
+    let route = |path: &str, id: &str, summary: &str, handler| {
+        Endpoint::new(path, id, summary, handler).tag("formae")
     };
     vec![
-        route(Method::GET, "/commands/status", "listCommands", "List commands, newest first", get(list))
+        route("/commands/status", "listCommands", "List commands, newest first", get(list))
             .query([PROJECT, QUERY, MAX_RESULTS, ID])
             .query(FILTERS)
             .answers(200, reference("CommandStatuses"))
             .refuses(&[400, 401, 403, 404]),
         route(
-            Method::GET,
             "/commands/{command_id}/status",
             "getCommandStatus",
             "Get a command with the state of each resource",
@@ -89,7 +88,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         )
         .answers(200, reference("CommandStatuses"))
         .refuses(&[401, 404]),
-        route(Method::POST, "/commands/cancel", "cancelCommands", "Ask commands to stop", post(cancel))
+        route("/commands/cancel", "cancelCommands", "Ask commands to stop", post(cancel))
             .optional_body(reference("CancelCommands"))
             .answers(202, reference("CanceledCommands"))
             .refuses(&[400, 401, 403, 404, 409, 413]),

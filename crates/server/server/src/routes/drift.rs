@@ -10,7 +10,7 @@ use crate::openapi::reference;
 use crate::query::Query;
 use crate::routing::{get, post};
 use axum::extract::{Request, State};
-use axum::http::{Method, StatusCode};
+use axum::http::StatusCode;
 use formwork_api as wire;
 use formwork_control as control;
 use formwork_core_model::{Json, ProjectId};
@@ -18,22 +18,15 @@ use serde::Serialize;
 
 pub(crate) fn endpoints() -> Vec<Endpoint> {
     vec![
-        Endpoint::new(
-            Method::GET,
-            "/formations/{formation_id}/drift",
-            "getFormationDrift",
-            "Show drift",
-            get(show),
-        )
-        .tag("formations")
-        .permission("formations:PlanFormation")
-        .answers(200, reference("FormationDrift"))
-        .refuses(&[401, 403, 404, 409])
-        // Objects are looked at while the caller waits.
-        .patient(),
+        Endpoint::new("/formations/{formation_id}/drift", "getFormationDrift", "Show drift", get(show))
+            .tag("formations")
+            .permission("formations:PlanFormation")
+            .answers(200, reference("FormationDrift"))
+            .refuses(&[401, 403, 404, 409])
+            // Objects are looked at while the caller waits.
+            .patient(),
         of_stack("/stacks/{stack}/drift", "getStackDrift", "Show the drift of a stack"),
         Endpoint::new(
-            Method::POST,
             "/stacks/{stack}/drift",
             "getDeclaredStackDrift",
             "Show the drift of a stack, whose root modules are read with a forma's code",
@@ -51,25 +44,19 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             "getStackChanges",
             "Show a stack's drift, by its other name",
         ),
-        Endpoint::new(
-            Method::GET,
-            "/drift",
-            "getProjectDrift",
-            "Show the drift of a project",
-            get(show_project),
-        )
-        .tag("formae")
-        .permission("stacks:PlanStack")
-        .query([PROJECT])
-        .answers(200, reference("ProjectDrift"))
-        .refuses(&[400, 401, 403, 404])
-        .patient(),
+        Endpoint::new("/drift", "getProjectDrift", "Show the drift of a project", get(show_project))
+            .tag("formae")
+            .permission("stacks:PlanStack")
+            .query([PROJECT])
+            .answers(200, reference("ProjectDrift"))
+            .refuses(&[400, 401, 403, 404])
+            .patient(),
     ]
 }
 
 /// A route that reports one stack's drift.
 fn of_stack(path: &'static str, id: &'static str, summary: &'static str) -> Endpoint {
-    Endpoint::new(Method::GET, path, id, summary, get(show_stack))
+    Endpoint::new(path, id, summary, get(show_stack))
         .tag("formae")
         .permission("stacks:PlanStack")
         .query([PROJECT])

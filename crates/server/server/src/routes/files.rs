@@ -7,7 +7,7 @@ use crate::endpoint::Endpoint;
 use crate::openapi::reference;
 use crate::routing::{get, post};
 use axum::extract::{Request, State};
-use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, header};
+use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::response::IntoResponse;
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use formwork_control::Gate;
@@ -22,8 +22,8 @@ const MOST_BODY: usize = MOST_FILE_BYTES / 3 * 4 + (64 << 10);
 const FIELDS: [&str; 7] = ["project_id", "content", "prefix", "filename", "content_type", "metadata", "tags"];
 
 pub(crate) fn endpoints() -> Vec<Endpoint> {
-    let route = |method, path: &str, id: &str, action: &str, summary: &str, handler| {
-        Endpoint::new(method, path, id, summary, handler).tag("files").permission(action).refuses(&[401, 403])
+    let route = |path: &str, id: &str, action: &str, summary: &str, handler| {
+        Endpoint::new(path, id, summary, handler).tag("files").permission(action).refuses(&[401, 403])
     };
     let downloaded = json!({
         "type": "object",
@@ -37,7 +37,6 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     });
     vec![
         route(
-            Method::POST,
             "/files/upload/base64",
             "uploadFileBase64",
             "files:UploadFile",
@@ -48,7 +47,6 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         .answers(201, reference("File"))
         .refuses(&[400, 409, 413]),
         route(
-            Method::GET,
             "/files/{file_id}/download",
             "downloadFile",
             "files:DownloadFile",
@@ -58,7 +56,6 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         .answers(200, json!({ "type": "string", "format": "binary" }))
         .refuses(&[404]),
         route(
-            Method::GET,
             "/files/{file_id}/download/base64",
             "downloadFileBase64",
             "files:DownloadFile",

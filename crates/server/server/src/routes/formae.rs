@@ -17,7 +17,7 @@ use crate::request_options::{
 use crate::routing::{get, post};
 use crate::{request_options, routes, views};
 use axum::extract::{Request, State};
-use axum::http::{Method, StatusCode};
+use axum::http::StatusCode;
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use formwork_api as wire;
@@ -131,7 +131,7 @@ const PLANNED_OUTPUTS: Parameter = Parameter {
 
 pub(crate) fn endpoints() -> Vec<Endpoint> {
     vec![
-        Endpoint::new(Method::POST, "/commands", "submitCommand", "Apply or destroy a forma", post(submit))
+        Endpoint::new("/commands", "submitCommand", "Apply or destroy a forma", post(submit))
             .tag("formae")
             .permission("stacks:ApplyStack")
             .query([UNKNOWN_OUTCOMES, SOURCE_PROJECT, SOURCE_MOVED, SOURCE_ENVIRONMENT, TAKE_OVER])
@@ -143,7 +143,6 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             .refuses(&[400, 401, 403, 404, 409, 413])
             .patient(),
         Endpoint::new(
-            Method::POST,
             "/admin/discover",
             "discoverResources",
             "Discover unmanaged resources on targets",
@@ -156,20 +155,14 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         .answers(200, reference("DiscoverAnswer"))
         .refuses(&[400, 401, 403, 404])
         .patient(),
-        Endpoint::new(
-            Method::GET,
-            "/extract",
-            "extractForma",
-            "Generate a forma from existing resources",
-            get(extract),
-        )
-        .tag("formae")
-        .permission("stacks:ListStacks")
-        .query([PROJECT, QUERY, SPLIT, NEW_STACK, OUTPUT_SCHEMA, SCHEMA_LOCATION, SECRETS])
-        .answers(200, reference("ExtractAnswer"))
-        .refuses(&[400, 401, 403, 404])
-        .patient(),
-        Endpoint::new(Method::POST, "/commands/graph", "graphForma", "Get the graph of a forma", post(graph))
+        Endpoint::new("/extract", "extractForma", "Generate a forma from existing resources", get(extract))
+            .tag("formae")
+            .permission("stacks:ListStacks")
+            .query([PROJECT, QUERY, SPLIT, NEW_STACK, OUTPUT_SCHEMA, SCHEMA_LOCATION, SECRETS])
+            .answers(200, reference("ExtractAnswer"))
+            .refuses(&[400, 401, 403, 404])
+            .patient(),
+        Endpoint::new("/commands/graph", "graphForma", "Get the graph of a forma", post(graph))
             .tag("formae")
             .permission("stacks:PlanStack")
             .query([VALIDATE, PROVIDERS, ROOTS, LAST_SYNC, LIVE])

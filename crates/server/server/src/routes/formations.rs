@@ -12,11 +12,11 @@ use crate::query::Query;
 use crate::request_options::{
     FORCE, REFRESH, REFRESH_RESOURCES, SOURCE_ENVIRONMENT, SOURCE_PROJECT, UNKNOWN_OUTCOMES,
 };
-use crate::routing::{delete, get, post, put};
+use crate::routing::{MethodHandler, delete, get, post, put};
 use crate::source_lines::SentTemplate;
 use crate::{request_options, views};
 use axum::extract::{Request, State};
-use axum::http::{Method, StatusCode};
+use axum::http::StatusCode;
 use formwork_api::{
     CreateFormation, DeleteResult, GraphFormation, OperationAccepted, PlanFormation, UpdateFormation,
     ValidateFormation,
@@ -79,16 +79,10 @@ const TAKE_OVER: Parameter = Parameter {
 const ITEM: &str = "/formations/{formation_id}";
 
 /// An endpoint of formations, whose operation id is its action with a lower-case initial.
-fn route(
-    method: Method,
-    path: &str,
-    action: &str,
-    summary: &str,
-    handler: axum::routing::MethodRouter<App>,
-) -> Endpoint {
+fn route(path: &str, action: &str, summary: &str, handler: MethodHandler) -> Endpoint {
     let mut id = action.to_owned();
     id[..1].make_ascii_lowercase();
-    Endpoint::new(method, path, id, summary, handler).tag("formations").refuses(&[401])
+    Endpoint::new(path, id, summary, handler).tag("formations").refuses(&[401])
 }
 
 pub(crate) fn endpoints() -> Vec<Endpoint> {
@@ -96,43 +90,33 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         endpoint.permission(format!("formations:{action}")).refuses(&[403])
     };
     vec![
-        route(
-            Method::POST,
-            "/formations/validate",
-            "ValidateFormation",
-            "Validate a template",
-            post(validate),
-        )
-        .query([OFFLINE, PROVIDERS])
-        .body(reference("ValidateFormation"))
-        .answers(200, reference("Validation"))
-        .refuses(&[400, 403, 413, 502])
-        // Handlers of custom types may take their time.
-        .patient(),
-        route(Method::POST, "/formations/graph", "GraphFormation", "Show a template's graph", post(graph))
+        route("/formations/validate", "ValidateFormation", "Validate a template", post(validate))
+            .query([OFFLINE, PROVIDERS])
+            .body(reference("ValidateFormation"))
+            .answers(200, reference("Validation"))
+            .refuses(&[400, 403, 413, 502])
+            // Handlers of custom types may take their time.
+            .patient(),
+        route("/formations/graph", "GraphFormation", "Show a template's graph", post(graph))
             .body(reference("GraphFormation"))
             .answers(200, reference("Graph"))
             .refuses(&[400, 413]),
         route(
-            Method::GET,
             "/formations/schema.json",
             "GetFormationSchema",
             "Get the JSON Schema of templates",
             get(schema),
         )
         .answers(200, serde_json::json!({ "type": "object" })),
+        permitted(route("/formations/plan", "PlanFormation", "Plan a deploy", post(plan)), "PlanFormation")
+            .query([STRICT, DESTROY, UNKNOWN_OUTCOMES, SOURCE_ENVIRONMENT, SOURCE_PROJECT, TAKE_OVER])
+            .query([REFRESH, REFRESH_RESOURCES, AS_STACK, FORCE])
+            .body(reference("PlanFormation"))
+            .answers(200, reference("PlanResult"))
+            .refuses(&[400, 404, 409, 413, 502])
+            .patient(),
         permitted(
-            route(Method::POST, "/formations/plan", "PlanFormation", "Plan a deploy", post(plan)),
-            "PlanFormation",
-        )
-        .query([STRICT, DESTROY, UNKNOWN_OUTCOMES, SOURCE_ENVIRONMENT, SOURCE_PROJECT, TAKE_OVER])
-        .query([REFRESH, REFRESH_RESOURCES, AS_STACK, FORCE])
-        .body(reference("PlanFormation"))
-        .answers(200, reference("PlanResult"))
-        .refuses(&[400, 404, 409, 413, 502])
-        .patient(),
-        permitted(
-            route(Method::POST, "/formations", "CreateFormation", "Create a formation", post(create)),
+            route("/formations", "CreateFormation", "Create a formation", post(create)),
             "CreateFormation",
         )
         .query([WAIT, SOURCE_ENVIRONMENT, SOURCE_PROJECT])
@@ -141,30 +125,24 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         .answers(202, reference("OperationAccepted"))
         .refuses(&[400, 409, 413, 502])
         .patient(),
-        permitted(
-            route(Method::GET, "/formations", "ListFormations", "List formations", get(list)),
-            "ListFormations",
-        )
-        .query([PROJECT, NAME])
-        .query(PAGING)
-        .answers(200, page_of("Formation"))
-        .refuses(&[400]),
-        permitted(route(Method::GET, ITEM, "GetFormation", "Get a formation", get(show)), "GetFormation")
+        permitted(route("/formations", "ListFormations", "List formations", get(list)), "ListFormations")
+            .query([PROJECT, NAME])
+            .query(PAGING)
+            .answers(200, page_of("Formation"))
+            .refuses(&[400]),
+        permitted(route(ITEM, "GetFormation", "Get a formation", get(show)), "GetFormation")
             .answers(200, reference("Formation"))
             .refuses(&[404]),
+        permitted(route(ITEM, "UpdateFormation", "Deploy a formation again", put(update)), "UpdateFormation")
+            .query([WAIT, SOURCE_ENVIRONMENT, SOURCE_PROJECT, TAKE_OVER])
+            .query([REFRESH, REFRESH_RESOURCES, FORCE])
+            .body(reference("UpdateFormation"))
+            .answers(200, reference("Formation"))
+            .answers(202, reference("OperationAccepted"))
+            .refuses(&[400, 404, 409, 413, 502])
+            .patient(),
         permitted(
-            route(Method::PUT, ITEM, "UpdateFormation", "Deploy a formation again", put(update)),
-            "UpdateFormation",
-        )
-        .query([WAIT, SOURCE_ENVIRONMENT, SOURCE_PROJECT, TAKE_OVER])
-        .query([REFRESH, REFRESH_RESOURCES, FORCE])
-        .body(reference("UpdateFormation"))
-        .answers(200, reference("Formation"))
-        .answers(202, reference("OperationAccepted"))
-        .refuses(&[400, 404, 409, 413, 502])
-        .patient(),
-        permitted(
-            route(Method::DELETE, ITEM, "DeleteFormation", "Tear a formation down", delete(destroy)),
+            route(ITEM, "DeleteFormation", "Tear a formation down", delete(destroy)),
             "DeleteFormation",
         )
         .query([WAIT, ADOPT, DISCARD, PLAN_HASH, SOURCE_ENVIRONMENT, SOURCE_PROJECT, TAKE_OVER])
@@ -174,7 +152,6 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         .patient(),
         permitted(
             route(
-                Method::GET,
                 "/formations/{formation_id}/events",
                 "ListFormationEvents",
                 "List a formation's operations",

@@ -15,7 +15,7 @@ use crate::request_options::{SOURCE_ENVIRONMENT, SOURCE_PROJECT, TAKE_OVER, UNKN
 use crate::routing::{get, post};
 use crate::views;
 use axum::extract::{Request, State};
-use axum::http::{Method, StatusCode};
+use axum::http::StatusCode;
 use formwork_api as wire;
 use formwork_control as control;
 use formwork_control::Gate;
@@ -37,26 +37,19 @@ const LIVE: Parameter = Parameter {
 pub(crate) fn endpoints() -> Vec<Endpoint> {
     let path = "/commands/{command_id}/plan";
     vec![
-        Endpoint::new(Method::GET, path, "getCommandPlan", "Get the plan that a command applied", get(plan))
+        Endpoint::new(path, "getCommandPlan", "Get the plan that a command applied", get(plan))
             .tag("formae")
             .permission("stacks:PlanStack")
             .answers(200, reference("FormaAnswer"))
             .refuses(&[401, 403, 404]),
+        Endpoint::new("/blame", "blameResource", "Find the operation that set each property", get(blame))
+            .tag("formae")
+            .permission("stacks:ListStacks")
+            .query([PROJECT, ADDRESS, LIVE])
+            .answers(200, reference("Blame"))
+            .refuses(&[400, 401, 403])
+            .patient(),
         Endpoint::new(
-            Method::GET,
-            "/blame",
-            "blameResource",
-            "Find the operation that set each property",
-            get(blame),
-        )
-        .tag("formae")
-        .permission("stacks:ListStacks")
-        .query([PROJECT, ADDRESS, LIVE])
-        .answers(200, reference("Blame"))
-        .refuses(&[400, 401, 403])
-        .patient(),
-        Endpoint::new(
-            Method::POST,
             "/rollback",
             "rollBackStack",
             "Return a stack to an earlier operation",
@@ -70,7 +63,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         .answers(202, reference("FormaAnswer"))
         .refuses(&[400, 401, 403, 404, 409, 413])
         .patient(),
-        Endpoint::new(Method::POST, "/rotate", "rotateSecret", "Rotate a generated secret", post(rotate))
+        Endpoint::new("/rotate", "rotateSecret", "Rotate a generated secret", post(rotate))
             .tag("formae")
             .permission("stacks:ApplyStack")
             .query([SOURCE_ENVIRONMENT, SOURCE_PROJECT, TAKE_OVER])

@@ -12,7 +12,7 @@ use crate::parameter::Parameter;
 use crate::query::Query;
 use crate::routing::get;
 use axum::extract::State;
-use axum::http::{Method, StatusCode};
+use axum::http::StatusCode;
 use formwork_api as wire;
 use formwork_control as control;
 use formwork_core_model::ErrorCode;
@@ -27,9 +27,8 @@ const SLICE: [Parameter; 2] = [
 ];
 
 pub(crate) fn endpoints() -> Vec<Endpoint> {
-    let route = |path, id: &str, summary: &str, handler| {
-        Endpoint::new(Method::GET, path, id, summary, handler).tag("formae")
-    };
+    let route =
+        |path, id: &str, summary: &str, handler| Endpoint::new(path, id, summary, handler).tag("formae");
     let inventory = |path, id: &str, summary: &str, schema: &str, handler| {
         route(path, id, summary, handler)
             .permission("stacks:ListStacks")

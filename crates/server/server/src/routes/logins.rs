@@ -10,7 +10,7 @@ use crate::parameter::Parameter;
 use crate::query::Query;
 use crate::routing::{delete, get};
 use axum::extract::State;
-use axum::http::{Method, StatusCode};
+use axum::http::StatusCode;
 use axum::response::IntoResponse;
 use formwork_core_model::ActorId;
 
@@ -19,31 +19,18 @@ const ACTOR: Parameter =
 
 pub(crate) fn endpoints() -> Vec<Endpoint> {
     vec![
+        Endpoint::new("/whoami", "whoami", "Describe the credential of the request", get(whoami))
+            .tag("logins")
+            .answers(200, reference("Identity"))
+            .refuses(&[401]),
+        Endpoint::new("/logins", "listLogins", "List your own logins, or as an admin all", get(list))
+            .tag("logins")
+            .permission("logins:ListLogins")
+            .query([ACTOR])
+            .query(PAGING)
+            .answers(200, page_of("LoginEntry"))
+            .refuses(&[400, 401]),
         Endpoint::new(
-            Method::GET,
-            "/whoami",
-            "whoami",
-            "Describe the credential of the request",
-            get(whoami),
-        )
-        .tag("logins")
-        .answers(200, reference("Identity"))
-        .refuses(&[401]),
-        Endpoint::new(
-            Method::GET,
-            "/logins",
-            "listLogins",
-            "List your own logins, or as an admin all",
-            get(list),
-        )
-        .tag("logins")
-        .permission("logins:ListLogins")
-        .query([ACTOR])
-        .query(PAGING)
-        .answers(200, page_of("LoginEntry"))
-        .refuses(&[400, 401]),
-        Endpoint::new(
-            Method::DELETE,
             "/logins/{login_id}",
             "deleteLogin",
             "End one of your own logins, or as an admin any; the id `current` logs out",

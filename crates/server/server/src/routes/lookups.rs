@@ -9,7 +9,7 @@ use crate::openapi::reference;
 use crate::plan_views::lookup_view;
 use crate::routing::post;
 use axum::extract::{Request, State};
-use axum::http::{Method, StatusCode};
+use axum::http::StatusCode;
 use formwork_api as wire;
 use formwork_control::{Gate, LookUp};
 use formwork_core_model::{ProjectId, Secret};
@@ -17,7 +17,7 @@ use formwork_forma_model::{Lookup, LookupKind, StateQuestion};
 
 pub(crate) fn endpoints() -> Vec<Endpoint> {
     vec![
-        Endpoint::new(Method::POST, "/lookups", "lookUp", "Read a data source or outputs", post(look_up))
+        Endpoint::new("/lookups", "lookUp", "Read a data source or outputs", post(look_up))
             .tag("formae")
             .permission("stacks:PlanStack")
             .body(reference("LookupRequest"))

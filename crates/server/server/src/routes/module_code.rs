@@ -11,7 +11,7 @@ use crate::parameter::Parameter;
 use crate::query::Query;
 use crate::routing::{get, put};
 use axum::extract::{Request, State};
-use axum::http::{Method, StatusCode};
+use axum::http::StatusCode;
 use formwork_control::{Principal, Upload};
 use formwork_core_model::{ProjectId, Secret};
 
@@ -25,9 +25,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     let flag =
         |name: &str| serde_json::json!({ "type": "object", "properties": { name: { "type": "boolean" } } });
     vec![
-        Endpoint::new(
-            Method::GET,
-            PATH,
+        Endpoint::new(PATH,
             "offerModuleCode",
             "Whether the server needs a module's code",
             get(ask),
@@ -37,9 +35,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         .query([PROJECT, TARGET])
         .answers(200, flag("needed"))
         .refuses(&[400, 401, 403, 404]),
-        Endpoint::new(
-            Method::PUT,
-            PATH,
+        Endpoint::new(PATH,
             "sendModuleCode",
             "Store a module's code, if it is needed",
             put(send),

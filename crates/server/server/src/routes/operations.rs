@@ -11,7 +11,7 @@ use crate::query::Query;
 use crate::routing::{get, post};
 use crate::{stream, views};
 use axum::extract::{Request, State};
-use axum::http::{HeaderMap, Method, StatusCode, header};
+use axum::http::{HeaderMap, StatusCode, header};
 use formwork_api::{CancelOperation, EventPage};
 use formwork_core_model::OperationId;
 
@@ -24,14 +24,13 @@ const AFTER: Parameter = Parameter {
 const LAST_EVENT_ID: &str = "last-event-id";
 
 pub(crate) fn endpoints() -> Vec<Endpoint> {
-    let route = |method, path: &str, id: &str, summary: &str, handler| {
-        Endpoint::new(method, path, id, summary, handler).tag("operations").refuses(&[401, 404])
+    let route = |path: &str, id: &str, summary: &str, handler| {
+        Endpoint::new(path, id, summary, handler).tag("operations").refuses(&[401, 404])
     };
     vec![
-        route(Method::GET, "/operations/{operation_id}", "getOperation", "Get an operation", get(show))
+        route("/operations/{operation_id}", "getOperation", "Get an operation", get(show))
             .answers(200, reference("Operation")),
         route(
-            Method::POST,
             "/operations/{operation_id}/cancel",
             "cancelOperation",
             "Ask an operation to stop",
@@ -41,7 +40,6 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         .answers(202, reference("Operation"))
         .refuses(&[400, 409, 413]),
         route(
-            Method::GET,
             "/operations/{operation_id}/events",
             "listOperationEvents",
             "List an operation's events; with `Accept: text/event-stream`, follow them",

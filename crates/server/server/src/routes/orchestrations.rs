@@ -8,7 +8,7 @@ use crate::openapi::reference;
 use crate::routing::post;
 use crate::views;
 use axum::extract::{Request, State};
-use axum::http::{Method, StatusCode};
+use axum::http::StatusCode;
 use formwork_control::{Gate, Resources};
 use formwork_core_model::Json;
 use formwork_platform::openapi_schemas;
@@ -22,7 +22,6 @@ const REQUIRED: [&str; 2] = ["nodes", "edges"];
 pub(crate) fn endpoints() -> Vec<Endpoint> {
     vec![
         Endpoint::new(
-            Method::POST,
             "/orchestrations/validate",
             "validateOrchestration",
             "Check the graph of an orchestration",

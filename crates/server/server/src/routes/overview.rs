@@ -11,7 +11,7 @@ use crate::parameter::Parameter;
 use crate::query::Query;
 use crate::routing::get;
 use axum::extract::State;
-use axum::http::{Method, StatusCode};
+use axum::http::StatusCode;
 use formwork_api as wire;
 use formwork_control as control;
 use formwork_core_model::ProjectId;
@@ -86,7 +86,7 @@ const ALL: Parameter = Parameter {
 
 pub(crate) fn endpoints() -> Vec<Endpoint> {
     let view = |path: &str, id: &str, summary: &str, handler| {
-        Endpoint::new(Method::GET, path, id, summary, handler)
+        Endpoint::new(path, id, summary, handler)
             .tag("formae")
             .permission("stacks:ListStacks")
             .query([PROJECT])

@@ -12,7 +12,7 @@ use crate::query::Query;
 use crate::request_options::SOURCE_ENVIRONMENT;
 use crate::routing::{get, post};
 use axum::extract::{Request, State};
-use axum::http::{Method, StatusCode};
+use axum::http::StatusCode;
 use formwork_api::ApplyPlan;
 use formwork_control::{Gate, ObservePolicy};
 use formwork_core_model::{ErrorCode, PlanHash};
@@ -27,7 +27,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     let found = serde_json::json!({ "warnings": list_of("Detail"), "targets": list_of("PlanChange") });
     let found = serde_json::json!({ "type": "object", "properties": found });
     vec![
-        Endpoint::new(Method::GET, "/plans/{plan_hash}", "getPlan", "Get a saved plan", get(show))
+        Endpoint::new("/plans/{plan_hash}", "getPlan", "Get a saved plan", get(show))
             .tag("formations")
             .permission("formations:PlanFormation")
             .query([OBSERVE])
@@ -35,7 +35,6 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             .refuses(&[400, 401, 404])
             .patient(),
         Endpoint::new(
-            Method::POST,
             "/plans/{plan_hash}/check",
             "checkPlan",
             "Check a saved plan as its apply would, and change nothing",
@@ -47,21 +46,15 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         .answers(200, serde_json::json!({ "allOf": [reference("SavedPlan"), found] }))
         .refuses(&[400, 401, 403, 404, 413])
         .patient(),
-        Endpoint::new(
-            Method::POST,
-            "/plans/{plan_hash}/apply",
-            "applyPlan",
-            "Apply a saved plan",
-            post(apply),
-        )
-        .tag("formations")
-        .permission("formations:UpdateFormation")
-        .query([WAIT, SOURCE_ENVIRONMENT])
-        .body(reference("ApplyPlan"))
-        .answers(200, reference("Formation"))
-        .answers(202, reference("OperationAccepted"))
-        .refuses(&[400, 401, 403, 404, 409, 413])
-        .patient(),
+        Endpoint::new("/plans/{plan_hash}/apply", "applyPlan", "Apply a saved plan", post(apply))
+            .tag("formations")
+            .permission("formations:UpdateFormation")
+            .query([WAIT, SOURCE_ENVIRONMENT])
+            .body(reference("ApplyPlan"))
+            .answers(200, reference("Formation"))
+            .answers(202, reference("OperationAccepted"))
+            .refuses(&[400, 401, 403, 404, 409, 413])
+            .patient(),
     ]
 }
 

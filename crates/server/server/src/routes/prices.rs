@@ -9,7 +9,7 @@ use crate::openapi::{page_of, reference};
 use crate::query::Query;
 use crate::routing::{get, put};
 use axum::extract::{Request, State};
-use axum::http::{Method, StatusCode};
+use axum::http::StatusCode;
 use formwork_control::Gate;
 use formwork_core_model::{Json, ProjectId, TypeName};
 use serde_json::json;
@@ -31,24 +31,17 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     });
     let mut listed = page_of("ProjectPrice");
     listed["properties"]["prices"] = prices;
-    let route = |method, id: &str, action: &str, summary: &str, handler| {
-        Endpoint::new(method, path, id, summary, handler)
+    let route = |id: &str, action: &str, summary: &str, handler| {
+        Endpoint::new(path, id, summary, handler)
             .tag("projects")
             .permission(action)
             .refuses(&[400, 401, 403, 404])
     };
     vec![
+        route("getProjectPrices", "projects:GetProjectPrices", "The prices of a project", get(list))
+            .query(PAGING)
+            .answers(200, listed),
         route(
-            Method::GET,
-            "getProjectPrices",
-            "projects:GetProjectPrices",
-            "The prices of a project",
-            get(list),
-        )
-        .query(PAGING)
-        .answers(200, listed),
-        route(
-            Method::PUT,
             "updateProjectPrices",
             "projects:ManageProjectPrices",
             "Set prices of a project",

@@ -8,14 +8,12 @@ use crate::failure::ApiFailure;
 use crate::openapi::reference;
 use crate::routing::get;
 use axum::extract::State;
-use axum::http::{Method, StatusCode};
+use axum::http::StatusCode;
 use formwork_core_model::ErrorCode;
 
 pub(crate) fn endpoints() -> Vec<Endpoint> {
     vec![
-        Endpoint::new(
-            Method::GET,
-            crate::progress::ROUTE,
+        Endpoint::new(crate::progress::ROUTE,
             "getProgress",
             "Get the progress of the caller's running request that has this id in its header `Formwork-Progress`",
             get(progress),

@@ -9,53 +9,39 @@ use crate::query::Query;
 use crate::routing::{delete, get, patch, post};
 use crate::views;
 use axum::extract::{Request, State};
-use axum::http::{Method, StatusCode};
+use axum::http::StatusCode;
 use axum::response::IntoResponse;
 use formwork_api::CreateProject;
 use formwork_control::Gate;
 use formwork_core_model::ProjectId;
 
 pub(crate) fn endpoints() -> Vec<Endpoint> {
-    let route = |method, path: &str, id: &str, action: &str, summary: &str, handler| {
-        Endpoint::new(method, path, id, summary, handler)
+    let route = |path: &str, id: &str, action: &str, summary: &str, handler| {
+        Endpoint::new(path, id, summary, handler)
             .tag("projects")
             .permission(format!("projects:{action}"))
             .refuses(&[401, 403])
     };
     let item = "/projects/{project_id}";
     vec![
-        route(Method::POST, "/projects", "createProject", "CreateProject", "Create a project", post(create))
+        route("/projects", "createProject", "CreateProject", "Create a project", post(create))
             .body(reference("CreateProject"))
             .answers(201, reference("Project"))
             .refuses(&[400, 409, 413]),
-        route(Method::GET, "/projects", "listProjects", "ListProjects", "List projects", get(list))
+        route("/projects", "listProjects", "ListProjects", "List projects", get(list))
             .query(PAGING)
             .answers(200, page_of("Project"))
             .refuses(&[400]),
-        route(Method::GET, item, "getProject", "GetProject", "Get a project", get(show))
+        route(item, "getProject", "GetProject", "Get a project", get(show))
             .answers(200, reference("Project"))
             .refuses(&[404]),
-        route(
-            Method::PATCH,
-            item,
-            "updateProject",
-            "UpdateProject",
-            "Change a project's name and settings",
-            patch(update),
-        )
-        .body(reference("UpdateProject"))
-        .answers(200, reference("Project"))
-        .refuses(&[400, 404, 409, 413]),
-        route(
-            Method::DELETE,
-            item,
-            "deleteProject",
-            "DeleteProject",
-            "Delete an empty project",
-            delete(destroy),
-        )
-        .answers_nothing()
-        .refuses(&[404, 409]),
+        route(item, "updateProject", "UpdateProject", "Change a project's name and settings", patch(update))
+            .body(reference("UpdateProject"))
+            .answers(200, reference("Project"))
+            .refuses(&[400, 404, 409, 413]),
+        route(item, "deleteProject", "DeleteProject", "Delete an empty project", delete(destroy))
+            .answers_nothing()
+            .refuses(&[404, 409]),
     ]
 }
 

@@ -9,7 +9,7 @@ use crate::parameter::Parameter;
 use crate::query::Query;
 use crate::routing::post;
 use axum::extract::State;
-use axum::http::{Method, StatusCode};
+use axum::http::StatusCode;
 use formwork_api as wire;
 use formwork_control as control;
 
@@ -19,7 +19,6 @@ const DRY_RUN: Parameter =
 pub(crate) fn endpoints() -> Vec<Endpoint> {
     vec![
         Endpoint::new(
-            Method::POST,
             "/formations/purge-secret-outputs",
             "purgeFormationSecretOutputs",
             "Remove credentials from the outputs of old records",

@@ -11,7 +11,7 @@ use crate::parameter::Parameter;
 use crate::query::Query;
 use crate::routing::get;
 use axum::extract::State;
-use axum::http::{Method, StatusCode};
+use axum::http::StatusCode;
 use formwork_core_model::{Json, ProjectId};
 
 const STACK: Parameter = Parameter { name: "stack", kind: "string", doc: "The stack's label. Required." };
@@ -21,7 +21,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     let description =
         "A state of version 4 that has only outputs. Secret ones need the right to reveal them.";
     vec![
-        Endpoint::new(Method::GET, REMOTE_STATE_PATH, "getTerraformOutputs", summary, get(outputs))
+        Endpoint::new(REMOTE_STATE_PATH, "getTerraformOutputs", summary, get(outputs))
             .tag("formae")
             .permission("stacks:ListStacks")
             .query([PROJECT, STACK])

@@ -11,11 +11,10 @@ use crate::failure::ApiFailure;
 use crate::openapi::{page_of, page_of_schema, reference, type_schema};
 use crate::parameter::Parameter;
 use crate::query::Query;
-use crate::routing::{delete, get, on, post};
+use crate::routing::{MethodHandler, delete, get, on, post};
 use axum::extract::{FromRequestParts, Path, Request, State};
 use axum::http::request::Parts;
 use axum::http::{Method, StatusCode};
-use axum::routing::MethodFilter;
 use formwork_api::DeleteResult;
 use formwork_control::{Gate, Principal, UpdateMode};
 use formwork_core_model::{ErrorCode, Json, ProjectId, TypeName};
@@ -60,7 +59,7 @@ fn create_endpoint(route: &'static RestRoute) -> Option<Endpoint> {
     let handler = post(move |State(app), Caller(principal), ids: PathIds, request: Request| {
         create(app, principal, route, ids, request)
     });
-    let made = endpoint(route, Method::POST, route.path, route.create?, handler)
+    let made = endpoint(route, route.path, route.create?, handler)
         .body(reference(&type_schema(route.type_name, "Create")))
         .answers(route.create_status, shown(route))
         .refuses(&[400, 404, 409, 413]);
@@ -74,7 +73,7 @@ fn list_endpoint(route: &'static RestRoute) -> Endpoint {
     // The parent's id comes from the path, so it is not a query parameter.
     let filters =
         route.list_filters.iter().filter(|name| route.parent.is_none_or(|parent| parent.property != **name));
-    endpoint(route, Method::GET, route.path, route.list, handler)
+    endpoint(route, route.path, route.list, handler)
         .query(filters.map(|name| Parameter { name, kind: filter_kind(name), doc: "A filter." }))
         .query(PAGING)
         .answers(200, page_of(&type_schema(route.type_name, "")))
@@ -88,21 +87,21 @@ fn filter_kind(name: &str) -> &'static str {
 
 fn get_endpoint(route: &'static RestRoute) -> Endpoint {
     let handler = get(move |State(app), Caller(principal), ids: PathIds| show(app, principal, route, ids));
-    endpoint(route, Method::GET, &item(route), route.get, handler).answers(200, shown(route)).refuses(&[404])
+    endpoint(route, &item(route), route.get, handler).answers(200, shown(route)).refuses(&[404])
 }
 
 fn update_endpoints(route: &'static RestRoute) -> Vec<Endpoint> {
     let Some(operation) = route.update else { return Vec::new() };
     let path = format!("{}{}", item(route), route.update_suffix);
     let of_mode = |mode: &'static UpdateMode| {
-        let (method, filter, body) = match mode {
-            UpdateMode::Put => (Method::PUT, MethodFilter::PUT, "Put"),
-            UpdateMode::Patch => (Method::PATCH, MethodFilter::PATCH, "Patch"),
+        let (method, body) = match mode {
+            UpdateMode::Put => (Method::PUT, "Put"),
+            UpdateMode::Patch => (Method::PATCH, "Patch"),
         };
-        let handler = on(filter, move |State(app), Caller(principal), ids: PathIds, request: Request| {
+        let handler = on(method, move |State(app), Caller(principal), ids: PathIds, request: Request| {
             update(app, principal, route, ids, request)
         });
-        let mut endpoint = endpoint(route, method, &path, operation, handler)
+        let mut endpoint = endpoint(route, &path, operation, handler)
             .body(reference(&type_schema(route.type_name, body)))
             .answers(200, shown(route))
             .refuses(&[400, 404, 409, 413]);
@@ -120,7 +119,7 @@ fn deletion(route: &'static RestRoute) -> Option<Endpoint> {
     let handler = delete(move |State(app), Caller(principal), ids: PathIds, query: Query| {
         destroy(app, principal, route, ids, query)
     });
-    let deletion = endpoint(route, Method::DELETE, &item(route), route.delete?, handler)
+    let deletion = endpoint(route, &item(route), route.delete?, handler)
         .query(route.force.then_some(FORCE))
         .refuses(&[404, 409]);
     Some(match route.delete_status {
@@ -134,18 +133,18 @@ fn action_endpoint(route: &'static RestRoute, action: &'static RestAction) -> En
     if let Some(listed) = &action.lists {
         return list_related_endpoint(route, action, listed);
     }
-    let (method, filter) = match action.method {
-        ActionMethod::Get | ActionMethod::Reveal => (Method::GET, MethodFilter::GET),
-        ActionMethod::Post => (Method::POST, MethodFilter::POST),
-        ActionMethod::Put => (Method::PUT, MethodFilter::PUT),
-        ActionMethod::Patch => (Method::PATCH, MethodFilter::PATCH),
-        ActionMethod::Delete => (Method::DELETE, MethodFilter::DELETE),
+    let method = match action.method {
+        ActionMethod::Get | ActionMethod::Reveal => Method::GET,
+        ActionMethod::Post => Method::POST,
+        ActionMethod::Put => Method::PUT,
+        ActionMethod::Patch => Method::PATCH,
+        ActionMethod::Delete => Method::DELETE,
     };
-    let handler = on(filter, move |State(app), Caller(principal), ids: PathIds, request: Request| {
+    let handler = on(method, move |State(app), Caller(principal), ids: PathIds, request: Request| {
         act(app, principal, route, action, ids, request)
     });
     let path = format!("{}/{}", item(route), action.path);
-    let endpoint = endpoint(route, method, &path, action.operation, handler)
+    let endpoint = endpoint(route, &path, action.operation, handler)
         .answers(action.status, serde_json::json!({ "type": "object" }))
         .refuses(&[404, 409]);
     match body_schema(action) {
@@ -177,7 +176,7 @@ fn list_related_endpoint(
     } else {
         page_of(&item_schema)
     };
-    endpoint(route, Method::GET, &format!("{}/{}", item(route), action.path), action.operation, handler)
+    endpoint(route, &format!("{}/{}", item(route), action.path), action.operation, handler)
         .query(PAGING)
         .answers(action.status, schema)
         .refuses(&[400, 404])
@@ -214,16 +213,10 @@ fn body_schema(action: &RestAction) -> Option<(Json, bool)> {
 }
 
 /// An endpoint of a platform type, whose id, summary and permission follow from its operation.
-fn endpoint(
-    route: &'static RestRoute,
-    method: Method,
-    path: &str,
-    operation: &str,
-    handler: axum::routing::MethodRouter<App>,
-) -> Endpoint {
+fn endpoint(route: &'static RestRoute, path: &str, operation: &str, handler: MethodHandler) -> Endpoint {
     let mut id = operation.to_owned();
     id[..1].make_ascii_lowercase();
-    Endpoint::new(method, path, id, words(operation), handler)
+    Endpoint::new(path, id, words(operation), handler)
         .tag(route.module)
         .permission(route.permission(operation))
         .refuses(&[401, 403])

@@ -16,7 +16,7 @@ use crate::request_options::{
 use crate::routing::{get, post};
 use crate::{request_options, views};
 use axum::extract::{Request, State};
-use axum::http::{HeaderValue, Method, StatusCode};
+use axum::http::{HeaderValue, StatusCode};
 use formwork_api as wire;
 use formwork_control as control;
 use formwork_control::{Coverage, Principal, Proposal, Requirement};
@@ -56,51 +56,38 @@ const COMPARE: Parameter = Parameter {
 const APPROVE: &str = "stacks:ApprovePlan";
 
 pub(crate) fn endpoints() -> Vec<Endpoint> {
-    let route = |method, path: &str, id: &str, summary: &str, handler| {
-        Endpoint::new(method, path, id, summary, handler).tag("reviews")
+    let route = |path: &str, id: &str, summary: &str, handler| {
+        Endpoint::new(path, id, summary, handler).tag("reviews")
     };
     let decision = |verb: &str, summary: &str, handler| {
-        route(
-            Method::POST,
-            &format!("/reviews/{{review_id}}/{verb}"),
-            &format!("{verb}Review"),
-            summary,
-            handler,
-        )
-        .permission(APPROVE)
-        .optional_body(reference("DecideReview"))
-        .answers(200, reference("Review"))
-        .refuses(&[400, 401, 403, 404, 409, 413])
+        route(&format!("/reviews/{{review_id}}/{verb}"), &format!("{verb}Review"), summary, handler)
+            .permission(APPROVE)
+            .optional_body(reference("DecideReview"))
+            .answers(200, reference("Review"))
+            .refuses(&[400, 401, 403, 404, 409, 413])
     };
     let requirements = "/approval-requirements";
     vec![
-        route(
-            Method::POST,
-            "/reviews",
-            "submitReview",
-            "Plan a change and keep it for approval",
-            post(submit),
-        )
-        .permission("stacks:PlanStack")
-        .query([UNKNOWN_OUTCOMES, SOURCE_ENVIRONMENT, SOURCE_PROJECT, SOURCE_MOVED, TAKE_OVER])
-        .query([REFRESH, REFRESH_RESOURCES, ON_FAILURE, FORCE])
-        .body(reference("SubmitReview"))
-        .answers(201, reference("Review"))
-        .answers(200, reference("SupersededReviews"))
-        .refuses(&[400, 401, 403, 404, 409, 413, 429])
-        .patient(),
-        route(Method::GET, "/reviews", "listReviews", "List reviews, newest first", get(list))
+        route("/reviews", "submitReview", "Plan a change and keep it for approval", post(submit))
+            .permission("stacks:PlanStack")
+            .query([UNKNOWN_OUTCOMES, SOURCE_ENVIRONMENT, SOURCE_PROJECT, SOURCE_MOVED, TAKE_OVER])
+            .query([REFRESH, REFRESH_RESOURCES, ON_FAILURE, FORCE])
+            .body(reference("SubmitReview"))
+            .answers(201, reference("Review"))
+            .answers(200, reference("SupersededReviews"))
+            .refuses(&[400, 401, 403, 404, 409, 413, 429])
+            .patient(),
+        route("/reviews", "listReviews", "List reviews, newest first", get(list))
             .query([PROJECT, STATUS, STACK, SOURCE])
             .query(PAGING)
             .answers(200, page_of("Review"))
             .refuses(&[400, 401, 403]),
-        route(Method::GET, "/reviews/{review_id}", "getReview", "Get a review with its plan", get(show))
+        route("/reviews/{review_id}", "getReview", "Get a review with its plan", get(show))
             .answers(200, reference("Review"))
             .refuses(&[401, 404]),
         decision("approve", "Approve a review", post(approve)),
         decision("reject", "Reject or withdraw a review", post(reject)),
         route(
-            Method::POST,
             "/reviews/{review_id}/apply",
             "applyReview",
             "Start the plan of an approved review",
@@ -115,7 +102,6 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         .refuses(&[400, 401, 403, 404, 409, 413])
         .patient(),
         route(
-            Method::GET,
             requirements,
             "listApprovalRequirements",
             "List the stacks that require approval",
@@ -124,7 +110,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         .query([PROJECT, GUARDIAN])
         .answers(200, list_of("ApprovalRequirement"))
         .refuses(&[400, 401, 403]),
-        route(Method::POST, requirements, "requireApproval", "Make a stack require approval", post(require))
+        route(requirements, "requireApproval", "Make a stack require approval", post(require))
             .permission(APPROVE)
             .body(reference("ApprovalRequirement"))
             .answers_nothing()

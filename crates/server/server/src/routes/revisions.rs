@@ -9,7 +9,7 @@ use crate::openapi::{page_of, reference};
 use crate::query::Query;
 use crate::routing::get;
 use axum::extract::{Path, State};
-use axum::http::{Method, StatusCode};
+use axum::http::StatusCode;
 use formwork_api as wire;
 use formwork_control as control;
 use formwork_core_model::ErrorCode;
@@ -18,7 +18,7 @@ const ALL: &str = "/formations/{formation_id}/revisions";
 
 pub(crate) fn endpoints() -> Vec<Endpoint> {
     let gets = |path: &str, id: &str, summary: &str, handler| {
-        Endpoint::new(Method::GET, path, id, summary, handler)
+        Endpoint::new(path, id, summary, handler)
             .tag("formations")
             .permission("formations:GetFormation")
             .refuses(&[401, 403, 404])

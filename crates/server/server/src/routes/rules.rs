@@ -9,7 +9,7 @@ use crate::openapi::{list_of, reference};
 use crate::query::Query;
 use crate::routing::{delete, get, post};
 use axum::extract::{Request, State};
-use axum::http::{Method, StatusCode};
+use axum::http::StatusCode;
 use axum::response::IntoResponse as _;
 use formwork_api as wire;
 use formwork_control::{Gate, ReplayedOperation, StoredRule};
@@ -21,26 +21,25 @@ const STORE: &str = "rules:StoreRule";
 const TESTED: usize = 1_000;
 
 pub(crate) fn endpoints() -> Vec<Endpoint> {
-    let route = |method, path: &str, id: &str, summary: &str, handler| {
-        Endpoint::new(method, path, id, summary, handler).tag("rules")
-    };
+    let route =
+        |path: &str, id: &str, summary: &str, handler| Endpoint::new(path, id, summary, handler).tag("rules");
     vec![
-        route(Method::GET, "/rules", "listRules", "List the rules that every plan must pass", get(list))
+        route("/rules", "listRules", "List the rules that every plan must pass", get(list))
             .permission("rules:ListRules")
             .query([PROJECT])
             .answers(200, list_of("Rule"))
             .refuses(&[400, 401, 403]),
-        route(Method::POST, "/rules", "storeRule", "Store or replace a rule", post(store))
+        route("/rules", "storeRule", "Store or replace a rule", post(store))
             .permission(STORE)
             .body(reference("StoreRule"))
             .answers(200, reference("Rule"))
             .refuses(&[400, 401, 403, 404, 409, 413]),
-        route(Method::DELETE, "/rules/{name}", "deleteRule", "Remove a stored rule", delete(remove))
+        route("/rules/{name}", "deleteRule", "Remove a stored rule", delete(remove))
             .permission("rules:DeleteRule")
             .query([PROJECT])
             .answers_nothing()
             .refuses(&[400, 401, 403, 404, 409]),
-        route(Method::POST, "/rule-tests", "testRule", "Run a rule over past plans", post(test))
+        route("/rule-tests", "testRule", "Run a rule over past plans", post(test))
             .permission("rules:TestRule")
             .body(reference("TestRule"))
             .answers(200, reference("RuleTest"))

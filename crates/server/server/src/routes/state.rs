@@ -14,7 +14,7 @@ use crate::request_options::{SOURCE_ENVIRONMENT, SOURCE_PROJECT, TAKE_OVER};
 use crate::routing::{get, post};
 use crate::views;
 use axum::extract::{Request, State};
-use axum::http::{Method, StatusCode};
+use axum::http::StatusCode;
 use formwork_api as wire;
 use formwork_control as control;
 use formwork_control::Gate;
@@ -40,14 +40,13 @@ const OUTPUT: Parameter = Parameter { name: "name", kind: "string", doc: "The ou
 
 pub(crate) fn endpoints() -> Vec<Endpoint> {
     vec![
-        Endpoint::new(Method::GET, "/state", "listState", "List the resources in the state", get(list))
+        Endpoint::new("/state", "listState", "List the resources in the state", get(list))
             .tag("formae")
             .permission("stacks:ListStacks")
             .query([PROJECT, ADDRESS, FORMATION, ONLY_STACK])
             .answers(200, list_of("StateEntry"))
             .refuses(&[400, 401, 403, 404]),
         Endpoint::new(
-            Method::POST,
             "/state/remove",
             "removeFromState",
             "Forget resources and keep their objects",
@@ -62,7 +61,6 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         .refuses(&[400, 401, 403, 404, 409])
         .patient(),
         Endpoint::new(
-            Method::POST,
             "/state/move",
             "moveInState",
             "Give a resource another stack or label",
@@ -76,20 +74,13 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         .answers(202, reference("FormaAnswer"))
         .refuses(&[400, 401, 403, 404, 409])
         .patient(),
+        Endpoint::new("/outputs", "listStackOutputs", "List the outputs of stacks", get(outputs))
+            .tag("formae")
+            .permission("stacks:ListStacks")
+            .query([PROJECT])
+            .answers(200, list_of("StackOutputs"))
+            .refuses(&[400, 401, 403]),
         Endpoint::new(
-            Method::GET,
-            "/outputs",
-            "listStackOutputs",
-            "List the outputs of stacks",
-            get(outputs),
-        )
-        .tag("formae")
-        .permission("stacks:ListStacks")
-        .query([PROJECT])
-        .answers(200, list_of("StackOutputs"))
-        .refuses(&[400, 401, 403]),
-        Endpoint::new(
-            Method::GET,
             "/outputs/secret",
             "getSecretOutput",
             "Reveal a secret output of a stack",

@@ -10,7 +10,7 @@ use crate::openapi::document_of;
 use crate::routes::table::{table, table_with};
 use crate::routing::get;
 use axum::extract::State;
-use axum::http::{Method, StatusCode, header};
+use axum::http::{StatusCode, header};
 use axum::response::IntoResponse as _;
 use formwork_core_model::ErrorCode;
 use std::time::Duration;
@@ -21,34 +21,28 @@ const PROBE: Duration = Duration::from_secs(2);
 pub(crate) fn endpoints() -> Vec<Endpoint> {
     let object = || serde_json::json!({ "type": "object" });
     vec![
-        Endpoint::new(Method::GET, "/health", "getHealth", "Whether the server is there", get(health))
+        Endpoint::new("/health", "getHealth", "Whether the server is there", get(health))
             .tag("system")
             .answers(200, object())
             .unversioned()
             .open(),
-        Endpoint::new(Method::GET, "/health", "getApiHealth", "The same as `/health`", get(health))
+        Endpoint::new("/health", "getApiHealth", "The same as `/health`", get(health))
             .tag("system")
             .answers(200, object())
             .open(),
-        Endpoint::new(
-            Method::GET,
-            "/ready",
-            "getReadiness",
-            "Whether the server can take requests",
-            get(ready),
-        )
-        .tag("system")
-        .answers(200, object())
-        .refuses(&[503])
-        .unversioned()
-        .open(),
-        Endpoint::new(Method::GET, "/metrics", "getMetrics", "Prometheus metrics", get(metrics))
+        Endpoint::new("/ready", "getReadiness", "Whether the server can take requests", get(ready))
+            .tag("system")
+            .answers(200, object())
+            .refuses(&[503])
+            .unversioned()
+            .open(),
+        Endpoint::new("/metrics", "getMetrics", "Prometheus metrics", get(metrics))
             .tag("system")
             .permission("metrics:GetMetrics")
             .answers(200, serde_json::json!({ "type": "string" }))
             .refuses(&[401, 403, 404])
             .unversioned(),
-        Endpoint::new(Method::GET, "/openapi.json", "getOpenapi", "This document", get(document))
+        Endpoint::new("/openapi.json", "getOpenapi", "This document", get(document))
             .tag("system")
             .answers(200, object())
             .refuses(&[401]),

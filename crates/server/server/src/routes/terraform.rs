@@ -12,7 +12,7 @@ use crate::parameter::Parameter;
 use crate::query::Query;
 use crate::routing::{get, post};
 use axum::extract::{Request, State};
-use axum::http::{Method, StatusCode};
+use axum::http::StatusCode;
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use formwork_api as wire;
@@ -26,7 +26,6 @@ const STACK: Parameter = Parameter { name: "stack", kind: "string", doc: "The st
 pub(crate) fn endpoints() -> Vec<Endpoint> {
     vec![
         Endpoint::new(
-            Method::POST,
             "/extract/terraform",
             "extractTerraformState",
             "Generate a forma from a Terraform state",
@@ -39,7 +38,6 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         .refuses(&[400, 401, 403, 404, 413])
         .patient(),
         Endpoint::new(
-            Method::GET,
             "/export/terraform",
             "exportTerraform",
             "Export a stack with its secrets as a Terraform configuration and state",

@@ -9,37 +9,30 @@ use crate::openapi::{page_of, reference};
 use crate::query::Query;
 use crate::routing::{delete, get, post};
 use axum::extract::{Request, State};
-use axum::http::{Method, StatusCode};
+use axum::http::StatusCode;
 use axum::response::IntoResponse;
 use formwork_api::IssueToken;
 use formwork_control::{Gate, NewToken};
 
 pub(crate) fn endpoints() -> Vec<Endpoint> {
-    let route = |method, path: &str, id: &str, action: &str, summary: &str, handler| {
-        Endpoint::new(method, path, id, summary, handler)
+    let route = |path: &str, id: &str, action: &str, summary: &str, handler| {
+        Endpoint::new(path, id, summary, handler)
             .tag("tokens")
             .permission(format!("tokens:{action}"))
             .refuses(&[401])
     };
     vec![
-        route(Method::POST, "/tokens", "createToken", "CreateToken", "Create a token", post(create))
+        route("/tokens", "createToken", "CreateToken", "Create a token", post(create))
             .body(reference("CreateToken"))
             .answers(201, reference("NewToken"))
             .refuses(&[400, 403, 404, 413]),
-        route(Method::GET, "/tokens", "listTokens", "ListTokens", "List tokens", get(list))
+        route("/tokens", "listTokens", "ListTokens", "List tokens", get(list))
             .query(PAGING)
             .answers(200, page_of("Token"))
             .refuses(&[400]),
-        route(
-            Method::DELETE,
-            "/tokens/{token_id}",
-            "deleteToken",
-            "DeleteToken",
-            "Revoke a token",
-            delete(destroy),
-        )
-        .answers_nothing()
-        .refuses(&[400, 403, 404]),
+        route("/tokens/{token_id}", "deleteToken", "DeleteToken", "Revoke a token", delete(destroy))
+            .answers_nothing()
+            .refuses(&[400, 403, 404]),
     ]
 }
 

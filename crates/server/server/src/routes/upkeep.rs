@@ -9,7 +9,7 @@ use crate::openapi::{list_of, reference};
 use crate::query::Query;
 use crate::routing::post;
 use axum::extract::{Request, State};
-use axum::http::{Method, StatusCode};
+use axum::http::StatusCode;
 use formwork_api as wire;
 use formwork_control as control;
 use formwork_control::Gate;
@@ -18,7 +18,6 @@ use formwork_core_model::ProjectId;
 pub(crate) fn endpoints() -> Vec<Endpoint> {
     vec![
         Endpoint::new(
-            Method::POST,
             "/admin/synchronize",
             "synchronizeResources",
             "Refresh the state from the live objects",
@@ -30,21 +29,14 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         .answers(200, reference("Synchronized"))
         .refuses(&[400, 401, 403])
         .patient(),
+        Endpoint::new("/admin/check-ttl", "checkTtl", "End the stacks whose time is up", post(check_ttl))
+            .tag("formae")
+            .permission("stacks:DestroyStack")
+            .query([PROJECT])
+            .answers(200, list_of("PolicyActed"))
+            .refuses(&[400, 401, 403])
+            .patient(),
         Endpoint::new(
-            Method::POST,
-            "/admin/check-ttl",
-            "checkTtl",
-            "End the stacks whose time is up",
-            post(check_ttl),
-        )
-        .tag("formae")
-        .permission("stacks:DestroyStack")
-        .query([PROJECT])
-        .answers(200, list_of("PolicyActed"))
-        .refuses(&[400, 401, 403])
-        .patient(),
-        Endpoint::new(
-            Method::POST,
             "/stacks/{stack}/reconcile",
             "reconcileStack",
             "Reconcile a stack that has an auto-reconcile policy",
@@ -58,7 +50,6 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         .refuses(&[400, 401, 403, 404, 409])
         .patient(),
         Endpoint::new(
-            Method::POST,
             "/admin/reap",
             "reapTargets",
             "Give up the targets that were out of reach for too long",

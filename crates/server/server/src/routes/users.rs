@@ -11,7 +11,7 @@ use crate::query::Query;
 use crate::routing::{delete, get, patch, post, put};
 use crate::{authentication, views};
 use axum::extract::{Request, State};
-use axum::http::{Method, StatusCode};
+use axum::http::StatusCode;
 use axum::response::IntoResponse;
 use formwork_api::{
     AttachPolicies, ChangePassword, CreateServiceAccount, CreateUser, Credentials, UpdateUser,
@@ -22,14 +22,13 @@ use formwork_secret::Secret;
 pub(crate) fn endpoints() -> Vec<Endpoint> {
     let mut all = public();
     all.push(
-        Endpoint::new(Method::GET, "/users/me", "getCurrentUser", "Get the user of the credential", get(me))
+        Endpoint::new("/users/me", "getCurrentUser", "Get the user of the credential", get(me))
             .tag("users")
             .answers(200, reference("User"))
             .refuses(&[401, 404]),
     );
     all.push(
         Endpoint::new(
-            Method::PUT,
             "/users/me/password",
             "changePassword",
             "Change your own password, and end your logins",
@@ -48,7 +47,6 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
 fn public() -> Vec<Endpoint> {
     vec![
         Endpoint::new(
-            Method::POST,
             "/users/bootstrap",
             "bootstrapUser",
             "Create the first user, an admin",
@@ -59,7 +57,7 @@ fn public() -> Vec<Endpoint> {
         .answers(201, reference("User"))
         .refuses(&[400, 401, 403, 409, 413])
         .open(),
-        Endpoint::new(Method::POST, "/users/login", "loginUser", "Log in", post(login))
+        Endpoint::new("/users/login", "loginUser", "Log in", post(login))
             .tag("users")
             .body(reference("Credentials"))
             .answers(200, reference("Login"))
@@ -70,41 +68,33 @@ fn public() -> Vec<Endpoint> {
 
 /// The routes that manage users and service accounts.
 fn administration() -> Vec<Endpoint> {
-    let route = |method, path: &str, id: &str, action: &str, summary: &str, handler| {
-        Endpoint::new(method, path, id, summary, handler)
+    let route = |path: &str, id: &str, action: &str, summary: &str, handler| {
+        Endpoint::new(path, id, summary, handler)
             .tag("users")
             .permission(format!("users:{action}"))
             .refuses(&[401, 403])
     };
     let item = "/users/{user_id}";
     vec![
-        route(Method::POST, "/users", "createUser", "CreateUser", "Create a user", post(create))
+        route("/users", "createUser", "CreateUser", "Create a user", post(create))
             .body(reference("CreateUser"))
             .answers(201, reference("User"))
             .refuses(&[400, 409, 413]),
-        route(Method::GET, "/users", "listUsers", "ListUsers", "List users", get(list))
+        route("/users", "listUsers", "ListUsers", "List users", get(list))
             .query(PAGING)
             .answers(200, page_of("User"))
             .refuses(&[400]),
-        route(Method::GET, item, "getUser", "GetUser", "Get a user", get(show))
+        route(item, "getUser", "GetUser", "Get a user", get(show))
             .answers(200, reference("User"))
             .refuses(&[404]),
-        route(Method::DELETE, item, "deleteUser", "DeleteUser", "Delete a user", delete(destroy))
+        route(item, "deleteUser", "DeleteUser", "Delete a user", delete(destroy))
             .answers_nothing()
             .refuses(&[400, 404]),
+        route(item, "updateUser", "UpdateUser", "Set a user's role, password or CI accounts", patch(update))
+            .body(reference("UpdateUser"))
+            .answers(200, reference("User"))
+            .refuses(&[400, 404, 409, 413]),
         route(
-            Method::PATCH,
-            item,
-            "updateUser",
-            "UpdateUser",
-            "Set a user's role, password or CI accounts",
-            patch(update),
-        )
-        .body(reference("UpdateUser"))
-        .answers(200, reference("User"))
-        .refuses(&[400, 404, 409, 413]),
-        route(
-            Method::POST,
             "/service-accounts",
             "createServiceAccount",
             "CreateServiceAccount",
@@ -115,7 +105,6 @@ fn administration() -> Vec<Endpoint> {
         .answers(201, reference("User"))
         .refuses(&[400, 409, 413]),
         route(
-            Method::PUT,
             "/users/{user_id}/policies",
             "attachUserPolicies",
             "AttachUserPolicies",

@@ -8,7 +8,7 @@ use crate::routes::RouteResult;
 use crate::routing::get;
 use crate::site;
 use axum::extract::State;
-use axum::http::{Method, Uri, header};
+use axum::http::{Uri, header};
 use axum::response::{IntoResponse, Redirect};
 use formwork_control::PublicUrl;
 use formwork_core_model::ErrorCode;
@@ -23,7 +23,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     // A page loads many files at once, which would exhaust the small pool for unauthenticated requests. So these
     // routes use the ordinary pool.
     [("/ui", get(redirect)), (CONSOLE, get(file)), ("/ui/{*path}", get(file))]
-        .map(|(path, handler)| Endpoint { pace: Pace::Prompt, ..Endpoint::page(Method::GET, path, handler) })
+        .map(|(path, handler)| Endpoint { pace: Pace::Prompt, ..Endpoint::page(path, handler) })
         .into()
 }
 

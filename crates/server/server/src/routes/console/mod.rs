@@ -14,7 +14,7 @@ use crate::peer::{Peer, Source};
 use crate::routing::{get, post};
 use crate::site;
 use axum::extract::{Request, State};
-use axum::http::{HeaderMap, Method, StatusCode};
+use axum::http::{HeaderMap, StatusCode};
 use axum::response::IntoResponse;
 use files::CONSOLE;
 use formwork_api as wire;
@@ -25,28 +25,22 @@ use formwork_secret::Secret;
 const LOGIN_BODY: usize = 8 << 10;
 
 pub(crate) fn endpoints() -> Vec<Endpoint> {
-    let route = |method, path: &str, id: &str, summary: &str, handler| {
-        Endpoint::new(method, format!("/console/{path}"), id, summary, handler).tag("logins")
+    let route = |path: &str, id: &str, summary: &str, handler| {
+        Endpoint::new(format!("/console/{path}"), id, summary, handler).tag("logins")
     };
     vec![
-        route(Method::GET, "options", "getConsoleOptions", "List the ways to sign in", get(options))
+        route("options", "getConsoleOptions", "List the ways to sign in", get(options))
             .open()
             .answers(200, reference("ConsoleOptions")),
-        route(
-            Method::POST,
-            "links",
-            "createConsoleLink",
-            "Create a link that signs a browser in",
-            post(link),
-        )
-        .answers(201, reference("ConsoleLink"))
-        .refuses(&[400, 401, 403, 429]),
-        route(Method::POST, "login", "consoleLogin", "Sign a browser in, with a cookie", post(login))
+        route("links", "createConsoleLink", "Create a link that signs a browser in", post(link))
+            .answers(201, reference("ConsoleLink"))
+            .refuses(&[400, 401, 403, 429]),
+        route("login", "consoleLogin", "Sign a browser in, with a cookie", post(login))
             .open()
             .body(reference("ConsoleLogin"))
             .answers_nothing()
             .refuses(&[400, 401, 403, 429]),
-        route(Method::POST, "logout", "consoleLogout", "End the login in a browser's cookie", post(logout))
+        route("logout", "consoleLogout", "End the login in a browser's cookie", post(logout))
             .open()
             .answers_nothing()
             .refuses(&[400, 403]),

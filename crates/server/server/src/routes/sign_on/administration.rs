@@ -6,12 +6,11 @@ use crate::endpoint::{Endpoint, PAGING};
 use crate::openapi::{page_of, reference};
 use crate::query::Query;
 use crate::routes::{BodyReader, Id, RouteResult, json, page};
-use crate::routing::{delete, get, patch, post};
+use crate::routing::{MethodHandler, delete, get, patch, post};
 use crate::views;
 use axum::extract::{Request, State};
-use axum::http::{Method, StatusCode};
+use axum::http::StatusCode;
 use axum::response::IntoResponse;
-use axum::routing::MethodRouter;
 use formwork_api as wire;
 use formwork_control::Gate;
 use formwork_control::sign_on::{
@@ -25,36 +24,34 @@ fn collection(
     parameter: &str,
     name: &str,
     noun: &str,
-    [create, list, show, update, destroy]: [MethodRouter<App>; 5],
+    [create, list, show, update, destroy]: [MethodHandler; 5],
 ) -> Vec<Endpoint> {
     let all = format!("/{module}");
     let item = format!("/{module}/{{{parameter}}}");
-    let route = |method, path: &str, verb: &str, summary: String, handler| {
+    let route = |path: &str, verb: &str, summary: String, handler| {
         let name = if verb == "List" { format!("{name}s") } else { name.to_owned() };
-        Endpoint::new(method, path, format!("{}{name}", verb.to_lowercase()), summary, handler)
+        Endpoint::new(path, format!("{}{name}", verb.to_lowercase()), summary, handler)
             .tag(module)
             .permission(format!("{module}:{verb}{name}"))
             .refuses(&[401, 403])
     };
     vec![
-        route(Method::POST, &all, "Create", format!("Create one {noun}"), create)
+        route(&all, "Create", format!("Create one {noun}"), create)
             .body(reference(&format!("Create{name}")))
             .answers(201, reference(name))
             .refuses(&[400, 404, 409, 413]),
-        route(Method::GET, &all, "List", format!("List {noun}s"), list)
+        route(&all, "List", format!("List {noun}s"), list)
             .query(PAGING)
             .answers(200, page_of(name))
             .refuses(&[400]),
-        route(Method::GET, &item, "Get", format!("Get one {noun}, by id or name"), show)
+        route(&item, "Get", format!("Get one {noun}, by id or name"), show)
             .answers(200, reference(name))
             .refuses(&[404]),
-        route(Method::PATCH, &item, "Update", format!("Change one {noun}"), update)
+        route(&item, "Update", format!("Change one {noun}"), update)
             .body(reference(&format!("Update{name}")))
             .answers(200, reference(name))
             .refuses(&[400, 404, 409, 413]),
-        route(Method::DELETE, &item, "Delete", format!("Delete one {noun}"), destroy)
-            .answers_nothing()
-            .refuses(&[400, 404]),
+        route(&item, "Delete", format!("Delete one {noun}"), destroy).answers_nothing().refuses(&[400, 404]),
     ]
 }
 

@@ -28,12 +28,12 @@ const MOST_PATH_BYTES: usize = 2_048;
 
 pub(super) fn endpoints() -> Vec<Endpoint> {
     vec![
-        Endpoint::page(Method::GET, START, get(start)),
-        Endpoint::page(Method::GET, "/auth/callback", get(callback)),
-        Endpoint::page(Method::GET, SIGNED_IN, get(signed_in)),
-        Endpoint::page(Method::POST, SIGN_OUT, post(sign_out)),
-        Endpoint::page(Method::GET, ACTIVATE, get(ask_for_code)),
-        Endpoint::page(Method::POST, ACTIVATE, post(activate)),
+        Endpoint::page(START, get(start)),
+        Endpoint::page("/auth/callback", get(callback)),
+        Endpoint::page(SIGNED_IN, get(signed_in)),
+        Endpoint::page(SIGN_OUT, post(sign_out)),
+        Endpoint::page(ACTIVATE, get(ask_for_code)),
+        Endpoint::page(ACTIVATE, post(activate)),
     ]
 }
 

@@ -9,7 +9,7 @@ use crate::peer::Source;
 use crate::routes::{BodyReader, RouteResult, json};
 use crate::routing::post;
 use axum::extract::{Request, State};
-use axum::http::{Method, StatusCode, header};
+use axum::http::{StatusCode, header};
 use formwork_api::{DeviceAuthorization, IssuedLogin, OAuthError, TokenRequest};
 use formwork_control::sign_on::{OAUTH_ERROR, SignedIn};
 use formwork_secret::Secret;
@@ -19,19 +19,12 @@ const POLL_SECONDS: u64 = 2;
 
 pub(super) fn endpoints() -> Vec<Endpoint> {
     vec![
+        Endpoint::new("/auth/device", "startDeviceSignIn", "Begin a CLI's sign-in (RFC 8628)", post(device))
+            .tag("auth")
+            .answers(200, reference("DeviceAuthorization"))
+            .refuses(&[404, 429])
+            .open(),
         Endpoint::new(
-            Method::POST,
-            "/auth/device",
-            "startDeviceSignIn",
-            "Begin a CLI's sign-in (RFC 8628)",
-            post(device),
-        )
-        .tag("auth")
-        .answers(200, reference("DeviceAuthorization"))
-        .refuses(&[404, 429])
-        .open(),
-        Endpoint::new(
-            Method::POST,
             "/auth/token",
             "requestLogin",
             "Poll a CLI's sign-in (RFC 8628), or exchange a CI job's token (RFC 8693)",
