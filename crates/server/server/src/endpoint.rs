@@ -70,8 +70,8 @@ impl Body {
 
 /// The query parameters that select a page of a list.
 pub(crate) const PAGING: [Parameter; 2] = [
-    Parameter { name: "limit", kind: "integer", doc: "How many items: 1 to 100, 50 if not given." },
-    Parameter { name: "offset", kind: "integer", doc: "How many items to pass over." },
+    Parameter::integer("limit", "How many items: 1 to 100, 50 if not given."),
+    Parameter::integer("offset", "How many items to pass over."),
 ];
 
 impl Endpoint {

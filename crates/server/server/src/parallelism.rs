@@ -11,11 +11,10 @@ use formwork_api::{EPHEMERAL_HEADER, PARALLELISM};
 use formwork_control::Requester;
 use std::num::NonZeroU16;
 
-pub(crate) const PARAMETER: Parameter = Parameter {
-    name: PARALLELISM,
-    kind: "integer",
-    doc: "The most calls to plugins that the plan and its operation make at once, from 1 to 65535. By default each target's limit adapts to its service.",
-};
+pub(crate) const PARAMETER: Parameter = Parameter::integer(
+    PARALLELISM,
+    "The most calls to plugins that the plan and its operation make at once, from 1 to 65535. By default each target's limit adapts to its service.",
+);
 
 /// The middleware that reads `parallelism` from the query, and runs the request under that limit.
 pub(crate) async fn apply(request: Request, next: Next) -> Result<Response, ApiFailure> {

@@ -10,3 +10,20 @@ pub struct Parameter {
     /// Its description in the OpenAPI document.
     pub doc: &'static str,
 }
+
+impl Parameter {
+    /// A parameter whose value is a text.
+    pub const fn string(name: &'static str, doc: &'static str) -> Self {
+        Self { name, kind: "string", doc }
+    }
+
+    /// A parameter whose value is a whole number.
+    pub const fn integer(name: &'static str, doc: &'static str) -> Self {
+        Self { name, kind: "integer", doc }
+    }
+
+    /// A parameter whose value is `true` or `false`.
+    pub const fn boolean(name: &'static str, doc: &'static str) -> Self {
+        Self { name, kind: "boolean", doc }
+    }
+}

@@ -14,11 +14,10 @@ use axum::response::Response;
 use formwork_api::PROJECT_RULES;
 use std::collections::BTreeMap;
 
-pub(crate) const PARAMETER: Parameter = Parameter {
-    name: PROJECT_RULES,
-    kind: "boolean",
-    doc: "Whether the JSON body also has the member `project_rules`: the texts of rules, by name, that judge the plan along with the stored ones.",
-};
+pub(crate) const PARAMETER: Parameter = Parameter::boolean(
+    PROJECT_RULES,
+    "Whether the JSON body also has the member `project_rules`: the texts of rules, by name, that judge the plan along with the stored ones.",
+);
 
 /// The middleware that takes `project_rules` out of the body, if the query announces them.
 pub(crate) async fn take(

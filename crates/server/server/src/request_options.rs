@@ -9,59 +9,48 @@ use formwork_control::{Decisions, EmergencyReason, EnvironmentName, Refresh, Req
 use formwork_core_model::Json;
 use std::collections::BTreeMap;
 
-pub(crate) const UNKNOWN_OUTCOMES: Parameter = Parameter {
-    name: "unknown_outcomes",
-    kind: "string",
-    doc: "Decisions about creates whose outcome is unknown, as a JSON object: for each label, the native id of the object to adopt, or null if nothing was created. In an apply, an id for `CALL/ADDRESS` imports that object into a module; a plan file or a review can include only those.",
-};
+pub(crate) const UNKNOWN_OUTCOMES: Parameter = Parameter::string(
+    "unknown_outcomes",
+    "Decisions about creates whose outcome is unknown, as a JSON object: for each label, the native id of the object to adopt, or null if nothing was created. In an apply, an id for `CALL/ADDRESS` imports that object into a module; a plan file or a review can include only those.",
+);
 
-pub(crate) const SOURCE_PROJECT: Parameter = Parameter {
-    name: "source_project",
-    kind: "string",
-    doc: "The id in the caller's `formwork.json`. A stack that another such project owns is not reconciled or destroyed, nor is such a formation. Empty for a caller without an id, which may not delete there. The forma's member `SourceFile` may name its file.",
-};
+pub(crate) const SOURCE_PROJECT: Parameter = Parameter::string(
+    "source_project",
+    "The id in the caller's `formwork.json`. A stack that another such project owns is not reconciled or destroyed, nor is such a formation. Empty for a caller without an id, which may not delete there. The forma's member `SourceFile` may name its file.",
+);
 
-pub(crate) const SOURCE_MOVED: Parameter = Parameter {
-    name: "source_moved",
-    kind: "boolean",
-    doc: "Whether the caller has found that the files in a refusal's `earlier_files` no longer declare their stacks.",
-};
+pub(crate) const SOURCE_MOVED: Parameter = Parameter::boolean(
+    "source_moved",
+    "Whether the caller has found that the files in a refusal's `earlier_files` no longer declare their stacks.",
+);
 
-pub(crate) const SOURCE_ENVIRONMENT: Parameter = Parameter {
-    name: "source_environment",
-    kind: "string",
-    doc: "The environment in the caller's `formwork.json`. A stack or formation of another environment is not changed without `take_over`.",
-};
+pub(crate) const SOURCE_ENVIRONMENT: Parameter = Parameter::string(
+    "source_environment",
+    "The environment in the caller's `formwork.json`. A stack or formation of another environment is not changed without `take_over`.",
+);
 
-pub(crate) const TAKE_OVER: Parameter = Parameter {
-    name: "take_over",
-    kind: "boolean",
-    doc: "Whether to change stacks that another `source_project` owns.",
-};
+pub(crate) const TAKE_OVER: Parameter =
+    Parameter::boolean("take_over", "Whether to change stacks that another `source_project` owns.");
 
-pub(crate) const REFRESH: Parameter = Parameter {
-    name: "refresh",
-    kind: "string",
-    doc: "The objects that an apply reads: `all` (if not given), those that are `changed` and those that the changes refer to, or `none`. A plan with `none` cannot be applied, saved or submitted.",
-};
+pub(crate) const REFRESH: Parameter = Parameter::string(
+    "refresh",
+    "The objects that an apply reads: `all` (if not given), those that are `changed` and those that the changes refer to, or `none`. A plan with `none` cannot be applied, saved or submitted.",
+);
 
-pub(crate) const REFRESH_RESOURCES: Parameter = Parameter {
-    name: "refresh_resources",
-    kind: "string",
-    doc: "With `refresh=changed`: the logical ids of a template's resources to read in any case, separated by commas. `*` stands for those with known drift.",
-};
+pub(crate) const REFRESH_RESOURCES: Parameter = Parameter::string(
+    "refresh_resources",
+    "With `refresh=changed`: the logical ids of a template's resources to read in any case, separated by commas. `*` stands for those with known drift.",
+);
 
-pub(crate) const FORCE: Parameter = Parameter {
-    name: "force",
-    kind: "string",
-    doc: "In a return to a `revision`: the logical ids of the resources to delete even if they have gained data, separated by commas.",
-};
+pub(crate) const FORCE: Parameter = Parameter::string(
+    "force",
+    "In a return to a `revision`: the logical ids of the resources to delete even if they have gained data, separated by commas.",
+);
 
-pub(crate) const ON_FAILURE: Parameter = Parameter {
-    name: "on_failure",
-    kind: "string",
-    doc: "`restore`: if the apply of a forma fails, undo it. The operation's member `restore` then has the result. A plan file or a review keeps the choice.",
-};
+pub(crate) const ON_FAILURE: Parameter = Parameter::string(
+    "on_failure",
+    "`restore`: if the apply of a forma fails, undo it. The operation's member `restore` then has the result. A plan file or a review keeps the choice.",
+);
 
 /// The options in a query. A route accepts only the parameters that it documents, so the others have their defaults.
 /// The options that a route has in its body are for it to add.

@@ -18,43 +18,27 @@ use formwork_control::{AuditEntry, AuditEvent, AuditFilter, AuditKind};
 use formwork_core_model::{Json, ProjectId};
 use serde_json::json;
 
-const PROJECT: Parameter =
-    Parameter { name: "project_id", kind: "string", doc: "Only those of this project." };
-const ACTION: Parameter = Parameter { name: "action", kind: "string", doc: "Only those of this action." };
-const CALLER: Parameter = Parameter {
-    name: "caller",
-    kind: "string",
-    doc: "Only those of the caller with this id, or with this text in its name.",
-};
-const KIND: Parameter = Parameter { name: "kind", kind: "string", doc: "Only those of this kind." };
-const STACK: Parameter = Parameter { name: "stack", kind: "string", doc: "Only those about this stack." };
-const FORMATION: Parameter = Parameter {
-    name: "formation_id",
-    kind: "string",
-    doc: "Only those about this formation, or else about `stack`.",
-};
-const ALLOWED: Parameter =
-    Parameter { name: "allowed", kind: "boolean", doc: "Only those with this decision." };
-const SINCE: Parameter =
-    Parameter { name: "since", kind: "string", doc: "Only those at or after this RFC 3339 time." };
-const UNTIL: Parameter =
-    Parameter { name: "until", kind: "string", doc: "Only those before this RFC 3339 time." };
-const PRINCIPAL: Parameter =
-    Parameter { name: "principal_id", kind: "string", doc: "Only those of the caller with this id." };
-const RESOURCE_ID: Parameter = Parameter {
-    name: "resource_public_id",
-    kind: "string",
-    doc: "Only those about the object with this id.",
-};
+const PROJECT: Parameter = Parameter::string("project_id", "Only those of this project.");
+const ACTION: Parameter = Parameter::string("action", "Only those of this action.");
+const CALLER: Parameter =
+    Parameter::string("caller", "Only those of the caller with this id, or with this text in its name.");
+const KIND: Parameter = Parameter::string("kind", "Only those of this kind.");
+const STACK: Parameter = Parameter::string("stack", "Only those about this stack.");
+const FORMATION: Parameter =
+    Parameter::string("formation_id", "Only those about this formation, or else about `stack`.");
+const ALLOWED: Parameter = Parameter::boolean("allowed", "Only those with this decision.");
+const SINCE: Parameter = Parameter::string("since", "Only those at or after this RFC 3339 time.");
+const UNTIL: Parameter = Parameter::string("until", "Only those before this RFC 3339 time.");
+const PRINCIPAL: Parameter = Parameter::string("principal_id", "Only those of the caller with this id.");
+const RESOURCE_ID: Parameter =
+    Parameter::string("resource_public_id", "Only those about the object with this id.");
 const RESOURCE_SRN: Parameter =
-    Parameter { name: "resource_srn", kind: "string", doc: "Only those whose SRN begins with this text." };
+    Parameter::string("resource_srn", "Only those whose SRN begins with this text.");
 const FROM: Parameter = Parameter { name: "from", ..SINCE };
-const TO: Parameter =
-    Parameter { name: "to", kind: "string", doc: "Only those at or before this RFC 3339 time." };
+const TO: Parameter = Parameter::string("to", "Only those at or before this RFC 3339 time.");
 /// The filters of `/audit-log`, beside the project.
 const SEARCH: [Parameter; 6] = [ACTION, PRINCIPAL, RESOURCE_ID, RESOURCE_SRN, FROM, TO];
-const BEFORE: Parameter =
-    Parameter { name: "before", kind: "integer", doc: "The `next` of the previous page." };
+const BEFORE: Parameter = Parameter::integer("before", "The `next` of the previous page.");
 const LIMIT: Parameter = PAGING[0];
 /// How many of the newest entries are searched, and how many are read at once.
 const SEARCHED: usize = 10_000;

@@ -19,51 +19,31 @@ use formwork_control::{
 };
 use formwork_core_model::ProjectId;
 
-const PROJECT: Parameter = Parameter {
-    name: "project_id",
-    kind: "string",
-    doc: "Those of this project; of the default one if not given.",
-};
-const QUERY: Parameter = Parameter {
-    name: "query",
-    kind: "string",
-    doc: "Those that it finds: `status:Failed client:me`. All if not given.",
-};
-const ID: Parameter = Parameter {
-    name: "id",
-    kind: "string",
-    doc: "Only this command, with the state of each resource. Excludes `query`.",
-};
-const MAX_RESULTS: Parameter = Parameter {
-    name: "max_results",
-    kind: "integer",
-    doc: "How many at most: 50 if not given, never more than 200; 0 is 200.",
-};
+const PROJECT: Parameter =
+    Parameter::string("project_id", "Those of this project; of the default one if not given.");
+const QUERY: Parameter =
+    Parameter::string("query", "Those that it finds: `status:Failed client:me`. All if not given.");
+const ID: Parameter =
+    Parameter::string("id", "Only this command, with the state of each resource. Excludes `query`.");
+const MAX_RESULTS: Parameter =
+    Parameter::integer("max_results", "How many at most: 50 if not given, never more than 200; 0 is 200.");
 
-const SINCE: Parameter =
-    Parameter { name: "since", kind: "string", doc: "Only those that began at or after this RFC 3339 time." };
-const UNTIL: Parameter =
-    Parameter { name: "until", kind: "string", doc: "Only those that began before this RFC 3339 time." };
-const STACK: Parameter = Parameter {
-    name: "stack",
-    kind: "string",
-    doc: "Only those on the stack or formation of this name, each with the state and the changes of its part there.",
-};
-const RESOURCE: Parameter = Parameter {
-    name: "resource",
-    kind: "string",
-    doc: "Only those that changed this resource: `LABEL`, `STACK/LABEL` or `STACK/TYPE/LABEL`.",
-};
-const BEFORE: Parameter = Parameter {
-    name: "before",
-    kind: "string",
-    doc: "For the next page: the id of the last command of this one.",
-};
-const SOURCE_PROJECT: Parameter = Parameter {
-    name: "source_project",
-    kind: "string",
-    doc: "Only those started in the project with this id in its `formwork.json`. With `stack`, also those started in none.",
-};
+const SINCE: Parameter = Parameter::string("since", "Only those that began at or after this RFC 3339 time.");
+const UNTIL: Parameter = Parameter::string("until", "Only those that began before this RFC 3339 time.");
+const STACK: Parameter = Parameter::string(
+    "stack",
+    "Only those on the stack or formation of this name, each with the state and the changes of its part there.",
+);
+const RESOURCE: Parameter = Parameter::string(
+    "resource",
+    "Only those that changed this resource: `LABEL`, `STACK/LABEL` or `STACK/TYPE/LABEL`.",
+);
+const BEFORE: Parameter =
+    Parameter::string("before", "For the next page: the id of the last command of this one.");
+const SOURCE_PROJECT: Parameter = Parameter::string(
+    "source_project",
+    "Only those started in the project with this id in its `formwork.json`. With `stack`, also those started in none.",
+);
 const FILTERS: [Parameter; 6] = [SINCE, UNTIL, STACK, RESOURCE, SOURCE_PROJECT, BEFORE];
 
 /// How many commands a list shows, and the most.

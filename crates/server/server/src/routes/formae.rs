@@ -32,102 +32,76 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-pub(super) const PROJECT: Parameter = Parameter {
-    name: "project_id",
-    kind: "string",
-    doc: "Those of this project; of the default one if not given.",
-};
+pub(super) const PROJECT: Parameter =
+    Parameter::string("project_id", "Those of this project; of the default one if not given.");
 
-const VALIDATE: Parameter = Parameter {
-    name: "validate",
-    kind: "boolean",
-    doc: "Also check the forma against the schemas and rules of its types. No provider is called.",
-};
+const VALIDATE: Parameter = Parameter::boolean(
+    "validate",
+    "Also check the forma against the schemas and rules of its types. No provider is called.",
+);
 
-const LAST_SYNC: Parameter = Parameter {
-    name: "last_sync",
-    kind: "boolean",
-    doc: "Also list the `divergences` from the stored state and the last sync. No provider is called.",
-};
+const LAST_SYNC: Parameter = Parameter::boolean(
+    "last_sync",
+    "Also list the `divergences` from the stored state and the last sync. No provider is called.",
+);
 
-const LIVE: Parameter = Parameter {
-    name: "live",
-    kind: "boolean",
-    doc: "Like `last_sync`, but the objects are read. That finds drift even if a plan would be refused.",
-};
+const LIVE: Parameter = Parameter::boolean(
+    "live",
+    "Like `last_sync`, but the objects are read. That finds drift even if a plan would be refused.",
+);
 
-const ROOTS: Parameter = Parameter {
-    name: "roots",
-    kind: "boolean",
-    doc: "Only validate the Terraform roots, in their checkouts on the server's machine. For admins. The answer has `warnings` \
+const ROOTS: Parameter = Parameter::boolean(
+    "roots",
+    "Only validate the Terraform roots, in their checkouts on the server's machine. For admins. The answer has `warnings` \
           and `unchecked_roots` in place of the graph.",
-};
+);
 
-pub(super) const PROVIDERS: Parameter = Parameter {
-    name: "providers",
-    kind: "boolean",
-    doc: "Also start the Terraform providers, without credentials, and run their own validation.",
-};
+pub(super) const PROVIDERS: Parameter = Parameter::boolean(
+    "providers",
+    "Also start the Terraform providers, without credentials, and run their own validation.",
+);
 
-pub(super) const QUERY: Parameter = Parameter {
-    name: "query",
-    kind: "string",
-    doc: "Those that it finds: `stack:site -type:AWS::*`. All if not given.",
-};
+pub(super) const QUERY: Parameter =
+    Parameter::string("query", "Those that it finds: `stack:site -type:AWS::*`. All if not given.");
 
-const TYPES: Parameter = Parameter {
-    name: "types",
-    kind: "string",
-    doc: "Scan only these types, separated by commas. A `*` matches any text.",
-};
+const TYPES: Parameter =
+    Parameter::string("types", "Scan only these types, separated by commas. A `*` matches any text.");
 
-const SPLIT: Parameter = Parameter {
-    name: "split",
-    kind: "string",
-    doc: "A file for each `stack` or `type`; one (`none`) if not given.",
-};
+const SPLIT: Parameter =
+    Parameter::string("split", "A file for each `stack` or `type`; one (`none`) if not given.");
 
-const NEW_STACK: Parameter = Parameter {
-    name: "new_stack",
-    kind: "string",
-    doc: "The stack for unmanaged resources; `main` by default.",
-};
+const NEW_STACK: Parameter =
+    Parameter::string("new_stack", "The stack for unmanaged resources; `main` by default.");
 
-const OUTPUT_SCHEMA: Parameter = Parameter {
-    name: "output_schema",
-    kind: "string",
-    doc: "A forma in `pkl` (if not given), an evaluated one in `json` or `yaml`, or the template of a `formation`.",
-};
+const OUTPUT_SCHEMA: Parameter = Parameter::string(
+    "output_schema",
+    "A forma in `pkl` (if not given), an evaluated one in `json` or `yaml`, or the template of a `formation`.",
+);
 
-const SCHEMA_LOCATION: Parameter = Parameter {
-    name: "schema_location",
-    kind: "string",
-    doc: "Whether schema packages are those of the installed plugins (`local`, if not given) or published ones (`remote`).",
-};
+const SCHEMA_LOCATION: Parameter = Parameter::string(
+    "schema_location",
+    "Whether schema packages are those of the installed plugins (`local`, if not given) or published ones (`remote`).",
+);
 
-const SECRETS: Parameter = Parameter {
-    name: "secrets",
-    kind: "string",
-    doc: "Whether a forma in Pkl is to `ask` for each secret (if not given), or to `keep` the one that is there.",
-};
+const SECRETS: Parameter = Parameter::string(
+    "secrets",
+    "Whether a forma in Pkl is to `ask` for each secret (if not given), or to `keep` the one that is there.",
+);
 
-const AS_SAVED: Parameter = Parameter {
-    name: "as_saved",
-    kind: "boolean",
-    doc: "With `plan` and `simulate`: show the plan without checking it against the state, so also if it is outdated.",
-};
+const AS_SAVED: Parameter = Parameter::boolean(
+    "as_saved",
+    "With `plan` and `simulate`: show the plan without checking it against the state, so also if it is outdated.",
+);
 
-const TERRAFORM_PLAN: Parameter = Parameter {
-    name: "terraform_plan",
-    kind: "boolean",
-    doc: "With `forma` and `simulate` in an apply: also return the plan in the format of `terraform show -json`, without secrets.",
-};
+const TERRAFORM_PLAN: Parameter = Parameter::boolean(
+    "terraform_plan",
+    "With `forma` and `simulate` in an apply: also return the plan in the format of `terraform show -json`, without secrets.",
+);
 
-const PLANNED_OUTPUTS: Parameter = Parameter {
-    name: "planned_outputs",
-    kind: "boolean",
-    doc: "With a merged `forma` and `simulate` in an apply: return only the outputs that the plan gives its stacks.",
-};
+const PLANNED_OUTPUTS: Parameter = Parameter::boolean(
+    "planned_outputs",
+    "With a merged `forma` and `simulate` in an apply: return only the outputs that the plan gives its stacks.",
+);
 
 pub(crate) fn endpoints() -> Vec<Endpoint> {
     vec![

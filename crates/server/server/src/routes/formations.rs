@@ -24,57 +24,40 @@ use formwork_api::{
 use formwork_control::{Decisions, Deploy, Gate, Principal, RequestOptions};
 use formwork_core_model::{ErrorCode, OperationStatus, ProjectId, StackId};
 
-pub(super) const WAIT: Parameter = Parameter {
-    name: "wait",
-    kind: "boolean",
-    doc: "Whether to respond only when the operation has ended; true by default.",
-};
-const PROJECT: Parameter =
-    Parameter { name: "project_id", kind: "string", doc: "Only those of this project." };
+pub(super) const WAIT: Parameter =
+    Parameter::boolean("wait", "Whether to respond only when the operation has ended; true by default.");
+const PROJECT: Parameter = Parameter::string("project_id", "Only those of this project.");
 
-const ADOPT: Parameter = Parameter {
-    name: "adopt",
-    kind: "string",
-    doc: "Creates with an unknown outcome, and the objects they created: `logical_id=physical_id`, separated by commas.",
-};
-const DISCARD: Parameter = Parameter {
-    name: "discard",
-    kind: "string",
-    doc: "Creates with an unknown outcome that created nothing: logical ids, separated by commas.",
-};
+const ADOPT: Parameter = Parameter::string(
+    "adopt",
+    "Creates with an unknown outcome, and the objects they created: `logical_id=physical_id`, separated by commas.",
+);
+const DISCARD: Parameter = Parameter::string(
+    "discard",
+    "Creates with an unknown outcome that created nothing: logical ids, separated by commas.",
+);
 
-const NAME: Parameter = Parameter {
-    name: "name",
-    kind: "string",
-    doc: "Only the formation with this name. Without `project_id`, it is looked up in the default project.",
-};
-const OFFLINE: Parameter = Parameter {
-    name: "offline",
-    kind: "boolean",
-    doc: "Do not ask the handlers of custom types to check the resources.",
-};
-const STRICT: Parameter =
-    Parameter { name: "strict", kind: "boolean", doc: "Reject missing parameters, as a deploy does." };
-const DESTROY: Parameter = Parameter {
-    name: "destroy",
-    kind: "boolean",
-    doc: "Plan the deletion of the formation. The body must have `formation_id` and nothing else.",
-};
-const AS_STACK: Parameter = Parameter {
-    name: "as_stack",
-    kind: "string",
-    doc: "Respond with a `FormaAnswer`, in which the formation is the stack with this name.",
-};
-const PLAN_HASH: Parameter = Parameter {
-    name: "plan_hash",
-    kind: "string",
-    doc: "Delete the formation only if its plan has this hash.",
-};
-const TAKE_OVER: Parameter = Parameter {
-    name: "take_over",
-    kind: "boolean",
-    doc: "Accept that a target now leads to another cluster, server or account than the one that has its resources, or that the formation is of another project or environment.",
-};
+const NAME: Parameter = Parameter::string(
+    "name",
+    "Only the formation with this name. Without `project_id`, it is looked up in the default project.",
+);
+const OFFLINE: Parameter =
+    Parameter::boolean("offline", "Do not ask the handlers of custom types to check the resources.");
+const STRICT: Parameter = Parameter::boolean("strict", "Reject missing parameters, as a deploy does.");
+const DESTROY: Parameter = Parameter::boolean(
+    "destroy",
+    "Plan the deletion of the formation. The body must have `formation_id` and nothing else.",
+);
+const AS_STACK: Parameter = Parameter::string(
+    "as_stack",
+    "Respond with a `FormaAnswer`, in which the formation is the stack with this name.",
+);
+const PLAN_HASH: Parameter =
+    Parameter::string("plan_hash", "Delete the formation only if its plan has this hash.");
+const TAKE_OVER: Parameter = Parameter::boolean(
+    "take_over",
+    "Accept that a target now leads to another cluster, server or account than the one that has its resources, or that the formation is of another project or environment.",
+);
 
 const ITEM: &str = "/formations/{formation_id}";
 

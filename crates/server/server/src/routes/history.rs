@@ -22,17 +22,15 @@ use formwork_control::Gate;
 use formwork_core_model::ProjectId;
 use std::collections::BTreeMap;
 
-const ADDRESS: Parameter = Parameter {
-    name: "address",
-    kind: "string",
-    doc: "`LABEL`, `STACK/LABEL` or `STACK/TYPE/LABEL`; a formation's name stands for a stack's. Required.",
-};
+const ADDRESS: Parameter = Parameter::string(
+    "address",
+    "`LABEL`, `STACK/LABEL` or `STACK/TYPE/LABEL`; a formation's name stands for a stack's. Required.",
+);
 
-const LIVE: Parameter = Parameter {
-    name: "live",
-    kind: "boolean",
-    doc: "Whether to read the object for its drift. If not, no provider is called and the last sync's result is used.",
-};
+const LIVE: Parameter = Parameter::boolean(
+    "live",
+    "Whether to read the object for its drift. If not, no provider is called and the last sync's result is used.",
+);
 
 pub(crate) fn endpoints() -> Vec<Endpoint> {
     let path = "/commands/{command_id}/plan";

@@ -18,12 +18,11 @@ use formwork_control as control;
 use formwork_core_model::ErrorCode;
 use std::collections::BTreeMap;
 
-const DIGEST: Parameter =
-    Parameter { name: "digest", kind: "string", doc: "Leave the files out if they have this digest." };
+const DIGEST: Parameter = Parameter::string("digest", "Leave the files out if they have this digest.");
 
 const SLICE: [Parameter; 2] = [
-    Parameter { name: "limit", kind: "integer", doc: "How many at most; all if not given." },
-    Parameter { name: "offset", kind: "integer", doc: "How many to skip." },
+    Parameter::integer("limit", "How many at most; all if not given."),
+    Parameter::integer("offset", "How many to skip."),
 ];
 
 pub(crate) fn endpoints() -> Vec<Endpoint> {

@@ -14,8 +14,7 @@ use axum::http::StatusCode;
 use axum::response::IntoResponse;
 use formwork_core_model::ActorId;
 
-const ACTOR: Parameter =
-    Parameter { name: "actor", kind: "string", doc: "Only the logins of this user or sign-on rule." };
+const ACTOR: Parameter = Parameter::string("actor", "Only the logins of this user or sign-on rule.");
 
 pub(crate) fn endpoints() -> Vec<Endpoint> {
     vec![

@@ -18,8 +18,7 @@ use formwork_core_model::{ProjectId, Secret};
 const PATH: &str = "/module-code/{checksum}";
 const SEND: &str = "targets:SendCode";
 
-const TARGET: Parameter =
-    Parameter { name: "target", kind: "string", doc: "The label of a target at which the module is called." };
+const TARGET: Parameter = Parameter::string("target", "The label of a target at which the module is called.");
 
 pub(crate) fn endpoints() -> Vec<Endpoint> {
     let flag =

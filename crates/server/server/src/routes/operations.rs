@@ -15,11 +15,10 @@ use axum::http::{HeaderMap, StatusCode, header};
 use formwork_api::{CancelOperation, EventPage};
 use formwork_core_model::OperationId;
 
-const AFTER: Parameter = Parameter {
-    name: "after",
-    kind: "integer",
-    doc: "The sequence number after which to begin; 0 if not given. A `Last-Event-ID` header wins.",
-};
+const AFTER: Parameter = Parameter::integer(
+    "after",
+    "The sequence number after which to begin; 0 if not given. A `Last-Event-ID` header wins.",
+);
 /// How a client says where its stream broke off.
 const LAST_EVENT_ID: &str = "last-event-id";
 

@@ -18,71 +18,43 @@ use formwork_core_model::ProjectId;
 
 /// The parameters of the list of stacks. Without any, it has all stacks.
 const OF_STACKS: [Parameter; 7] = [
-    Parameter {
-        name: "stack",
-        kind: "string",
-        doc: "Only those with this name, or the formation with this id.",
-    },
-    Parameter {
-        name: "search",
-        kind: "string",
-        doc: "Only those whose name contains this text, in any case.",
-    },
-    Parameter { name: "environment", kind: "string", doc: "Only those of this environment." },
-    Parameter {
-        name: "status",
-        kind: "string",
-        doc: "Only those that are `failed`, `running`, `drifted` or `behind`.",
-    },
-    Parameter {
-        name: "limit",
-        kind: "integer",
-        doc: "How many items: 1 to 100. All if neither this nor `offset` is given.",
-    },
+    Parameter::string("stack", "Only those with this name, or the formation with this id."),
+    Parameter::string("search", "Only those whose name contains this text, in any case."),
+    Parameter::string("environment", "Only those of this environment."),
+    Parameter::string("status", "Only those that are `failed`, `running`, `drifted` or `behind`."),
+    Parameter::integer("limit", "How many items: 1 to 100. All if neither this nor `offset` is given."),
     PAGING[1],
-    Parameter {
-        name: "names",
-        kind: "boolean",
-        doc: "List only the names of all, and the types of their resources.",
-    },
+    Parameter::boolean("names", "List only the names of all, and the types of their resources."),
 ];
 
-const SEARCH: Parameter = Parameter {
-    name: "search",
-    kind: "string",
-    doc: "Only resources whose label, type or id contains this text, in any case.",
-};
+const SEARCH: Parameter =
+    Parameter::string("search", "Only resources whose label, type or id contains this text, in any case.");
 
-const STACK: Parameter = Parameter {
-    name: "stack",
-    kind: "string",
-    doc: "Only resources of the stack or formation with this name, or of the formation with this id.",
-};
+const STACK: Parameter = Parameter::string(
+    "stack",
+    "Only resources of the stack or formation with this name, or of the formation with this id.",
+);
 
-const TYPE: Parameter = Parameter { name: "type", kind: "string", doc: "Only resources of this type." };
+const TYPE: Parameter = Parameter::string("type", "Only resources of this type.");
 
-const OBJECTS: Parameter = Parameter {
-    name: "objects",
-    kind: "boolean",
-    doc: "Also list the objects of Terraform roots and module calls, in the stacks that the caller may plan.",
-};
-const DRIFTED: Parameter = Parameter {
-    name: "drifted",
-    kind: "boolean",
-    doc: "Only resources that had drifted at their last sync. Covers the stacks that the caller may plan.",
-};
+const OBJECTS: Parameter = Parameter::boolean(
+    "objects",
+    "Also list the objects of Terraform roots and module calls, in the stacks that the caller may plan.",
+);
+const DRIFTED: Parameter = Parameter::boolean(
+    "drifted",
+    "Only resources that had drifted at their last sync. Covers the stacks that the caller may plan.",
+);
 
-const AROUND: Parameter = Parameter {
-    name: "around",
-    kind: "string",
-    doc: "Only this resource and its neighbours: `LABEL`, `STACK/LABEL` or `STACK/TYPE/LABEL`.",
-};
+const AROUND: Parameter = Parameter::string(
+    "around",
+    "Only this resource and its neighbours: `LABEL`, `STACK/LABEL` or `STACK/TYPE/LABEL`.",
+);
 
-const ALL: Parameter = Parameter {
-    name: "all",
-    kind: "boolean",
-    doc: "Whether each resource has a node. Otherwise there are at most 200 nodes, and a larger stack has one for each type.",
-};
+const ALL: Parameter = Parameter::boolean(
+    "all",
+    "Whether each resource has a node. Otherwise there are at most 200 nodes, and a larger stack has one for each type.",
+);
 
 pub(crate) fn endpoints() -> Vec<Endpoint> {
     let view = |path: &str, id: &str, summary: &str, handler| {

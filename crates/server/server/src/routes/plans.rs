@@ -17,11 +17,10 @@ use formwork_api::ApplyPlan;
 use formwork_control::{Gate, ObservePolicy};
 use formwork_core_model::{ErrorCode, PlanHash};
 
-const OBSERVE: Parameter = Parameter {
-    name: "observe",
-    kind: "boolean",
-    doc: "Whether to read the objects that the plan changes, and list those that have changed as refusals.",
-};
+const OBSERVE: Parameter = Parameter::boolean(
+    "observe",
+    "Whether to read the objects that the plan changes, and list those that have changed as refusals.",
+);
 
 pub(crate) fn endpoints() -> Vec<Endpoint> {
     let found = serde_json::json!({ "warnings": list_of("Detail"), "targets": list_of("PlanChange") });

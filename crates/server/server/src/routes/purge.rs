@@ -13,8 +13,7 @@ use axum::http::StatusCode;
 use formwork_api as wire;
 use formwork_control as control;
 
-const DRY_RUN: Parameter =
-    Parameter { name: "dry_run", kind: "boolean", doc: "Only list the outputs, without removing them." };
+const DRY_RUN: Parameter = Parameter::boolean("dry_run", "Only list the outputs, without removing them.");
 
 pub(crate) fn endpoints() -> Vec<Endpoint> {
     vec![

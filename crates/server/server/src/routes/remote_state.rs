@@ -14,7 +14,7 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use formwork_core_model::{Json, ProjectId};
 
-const STACK: Parameter = Parameter { name: "stack", kind: "string", doc: "The stack's label. Required." };
+const STACK: Parameter = Parameter::string("stack", "The stack's label. Required.");
 
 pub(crate) fn endpoints() -> Vec<Endpoint> {
     let summary = "Read a stack's outputs as a Terraform state";

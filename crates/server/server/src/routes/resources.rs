@@ -25,11 +25,8 @@ use formwork_platform::{
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 
-const FORCE: Parameter = Parameter {
-    name: "force",
-    kind: "boolean",
-    doc: "Whether to delete its dependants too, instead of refusing.",
-};
+const FORCE: Parameter =
+    Parameter::boolean("force", "Whether to delete its dependants too, instead of refusing.");
 
 pub(crate) fn endpoints() -> Vec<Endpoint> {
     rest_routes().iter().flat_map(of_type).collect()

@@ -22,36 +22,30 @@ use formwork_control as control;
 use formwork_control::{Coverage, Principal, Proposal, Requirement};
 use formwork_core_model::ProjectId;
 
-const STATUS: Parameter = Parameter {
-    name: "status",
-    kind: "string",
-    doc: "Only those that are `pending`, `approved`, `rejected`, `applied` or `outdated`.",
-};
+const STATUS: Parameter = Parameter::string(
+    "status",
+    "Only those that are `pending`, `approved`, `rejected`, `applied` or `outdated`.",
+);
 
-const STACK: Parameter =
-    Parameter { name: "stack", kind: "string", doc: "Only those that affect this stack or formation." };
+const STACK: Parameter = Parameter::string("stack", "Only those that affect this stack or formation.");
 
-const GUARDIAN: Parameter = Parameter {
-    name: "stack",
-    kind: "string",
-    doc: "Only this stack's, with the stacks that it restricts. That needs `stacks:ApprovePlan`.",
-};
+const GUARDIAN: Parameter = Parameter::string(
+    "stack",
+    "Only this stack's, with the stacks that it restricts. That needs `stacks:ApprovePlan`.",
+);
 
-const SOURCE: Parameter =
-    Parameter { name: "source", kind: "string", doc: "Only those of this source, which may be empty." };
+const SOURCE: Parameter = Parameter::string("source", "Only those of this source, which may be empty.");
 
-const SIMULATE: Parameter = Parameter {
-    name: "simulate",
-    kind: "boolean",
-    doc: "Whether to start nothing, and only answer with 200 or with the error that the run would have.",
-};
+const SIMULATE: Parameter = Parameter::boolean(
+    "simulate",
+    "Whether to start nothing, and only answer with 200 or with the error that the run would have.",
+);
 
-const COMPARE: Parameter = Parameter {
-    name: "compare",
-    kind: "boolean",
-    doc: "Whether to plan the body's `command` or `template` first, and apply the review only if that plan has the same \
+const COMPARE: Parameter = Parameter::boolean(
+    "compare",
+    "Whether to plan the body's `command` or `template` first, and apply the review only if that plan has the same \
           changes. Always send it with a body: a server that would ignore the body rejects this parameter.",
-};
+);
 
 const APPROVE: &str = "stacks:ApprovePlan";
 

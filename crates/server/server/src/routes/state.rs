@@ -20,23 +20,21 @@ use formwork_control as control;
 use formwork_control::Gate;
 use formwork_core_model::{ProjectId, as_text};
 
-const ADDRESS: Parameter = Parameter {
-    name: "address",
-    kind: "string",
-    doc: "Only this resource, with its properties: `LABEL`, `STACK/LABEL` or `STACK/TYPE/LABEL`.",
-};
+const ADDRESS: Parameter = Parameter::string(
+    "address",
+    "Only this resource, with its properties: `LABEL`, `STACK/LABEL` or `STACK/TYPE/LABEL`.",
+);
 
-const FORMATION: Parameter = Parameter {
-    name: "formation_id",
-    kind: "string",
-    doc: "List the resources of this formation instead. This needs `formations:GetFormation`.",
-};
+const FORMATION: Parameter = Parameter::string(
+    "formation_id",
+    "List the resources of this formation instead. This needs `formations:GetFormation`.",
+);
 
-const STACK: Parameter = Parameter { name: "stack", kind: "string", doc: "The stack's label. Required." };
+const STACK: Parameter = Parameter::string("stack", "The stack's label. Required.");
 
 const ONLY_STACK: Parameter = Parameter { doc: "Only the resources of the stack with this label.", ..STACK };
 
-const OUTPUT: Parameter = Parameter { name: "name", kind: "string", doc: "The output's name. Required." };
+const OUTPUT: Parameter = Parameter::string("name", "The output's name. Required.");
 
 pub(crate) fn endpoints() -> Vec<Endpoint> {
     vec![

@@ -7,11 +7,10 @@ use crate::parameter::Parameter;
 use crate::{extension_routes, routes};
 use formwork_core_model::Json;
 
-const EMERGENCY: Parameter = Parameter {
-    name: formwork_api::EMERGENCY,
-    kind: "string",
-    doc: "The reason for applying the plan without the approval that it needs: one line of up to 500 characters. It needs a person's login and `stacks:EmergencyApply`. A saved plan does not keep it.",
-};
+const EMERGENCY: Parameter = Parameter::string(
+    formwork_api::EMERGENCY,
+    "The reason for applying the plan without the approval that it needs: one line of up to 500 characters. It needs a person's login and `stacks:EmergencyApply`. A saved plan does not keep it.",
+);
 
 /// A route as a list shows it.
 #[derive(Clone, Debug, PartialEq, Eq)]

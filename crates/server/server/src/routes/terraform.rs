@@ -21,7 +21,7 @@ use formwork_core_model::ProjectId;
 use formwork_forma_model::export::{ExportedFile, FileCopy};
 use formwork_forma_model::extract::{FoundTarget, Observed, TerraformInstance};
 
-const STACK: Parameter = Parameter { name: "stack", kind: "string", doc: "The stack's label. Required." };
+const STACK: Parameter = Parameter::string("stack", "The stack's label. Required.");
 
 pub(crate) fn endpoints() -> Vec<Endpoint> {
     vec![
