@@ -2,8 +2,7 @@
 //! agent platform with a compatible API.
 
 use super::{RouteResult, json, page};
-use crate::app::App;
-use crate::caller::Caller;
+use crate::caller::Admitted;
 use crate::endpoint::{Endpoint, PAGING};
 use crate::failure::ApiFailure;
 use crate::openapi::{page_of, reference};
@@ -11,7 +10,6 @@ use crate::parameter::Parameter;
 use crate::query::Query;
 use crate::routing::get;
 use crate::views;
-use axum::extract::State;
 use axum::http::StatusCode;
 use formwork_api as wire;
 use formwork_control::{AuditEntry, AuditEvent, AuditFilter, AuditKind};
@@ -76,7 +74,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
 }
 
 /// `GET /audit`: a page of entries, newest first.
-async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
+async fn list(Admitted { app, principal, query }: Admitted) -> RouteResult {
     let slice = query.slice()?;
     let project = query.text(PROJECT.name).map(ProjectId::from);
     let found =
@@ -85,7 +83,7 @@ async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -
 }
 
 /// `GET /audit/events`: filtered entries, each with its kind and its caller's name.
-async fn events(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
+async fn events(Admitted { app, principal, query }: Admitted) -> RouteResult {
     let project = query.text(PROJECT.name).map(ProjectId::from);
     let filter = AuditFilter {
         caller: query.text(CALLER.name).map(str::to_owned),
@@ -122,7 +120,7 @@ fn event_view(event: AuditEvent) -> wire::AuditEvent {
 }
 
 /// `GET /audit-log`: a page of entries, with SOAT's filters and field names.
-async fn search(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
+async fn search(Admitted { app, principal, query }: Admitted) -> RouteResult {
     let slice = query.slice()?;
     let log = &app.control.audit_log;
     let project = query.text(PROJECT.name).map(ProjectId::from);

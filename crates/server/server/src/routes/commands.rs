@@ -3,7 +3,7 @@
 use super::history::provenance;
 use super::{BodyReader, Id, RouteResult, json};
 use crate::app::App;
-use crate::caller::Caller;
+use crate::caller::Admitted;
 use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
 use crate::openapi::reference;
@@ -11,7 +11,7 @@ use crate::parameter::Parameter;
 use crate::query::Query;
 use crate::routing::{get, post};
 use crate::views;
-use axum::extract::{Request, State};
+use axum::extract::Request;
 use axum::http::StatusCode;
 use formwork_api as wire;
 use formwork_control::{
@@ -76,7 +76,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
 }
 
 /// `GET /commands/status`: the commands that match, newest first, or the one that `id` names.
-async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
+async fn list(Admitted { app, principal, query }: Admitted) -> RouteResult {
     if let Some(id) = query.text(ID.name) {
         if query.text(QUERY.name).is_some() {
             return Err(ApiFailure::validation("Pass either `id` or `query`, not both"));
@@ -112,7 +112,7 @@ fn filter(query: &Query) -> Result<HistoryFilter, ApiFailure> {
     })
 }
 
-async fn show(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> RouteResult {
+async fn show(Admitted { app, principal, .. }: Admitted, Id(id): Id) -> RouteResult {
     let command = app.control.operations.command(&principal, &id.into()).await?;
     statuses(&app, &principal, &[command], false).await
 }
@@ -138,7 +138,7 @@ async fn statuses(app: &App, principal: &Principal, found: &[CommandView], more:
 }
 
 /// `POST /commands/cancel`: asks one command, or those that a query finds, to stop.
-async fn cancel(State(app): State<App>, Caller(principal): Caller, request: Request) -> RouteResult {
+async fn cancel(Admitted { app, principal, .. }: Admitted, request: Request) -> RouteResult {
     let reader = BodyReader::open(app.options.body).or_empty();
     let body: wire::CancelCommands = reader.read(&app, &principal, request).await?;
     let which = match (body.command_id, body.query) {

@@ -3,13 +3,11 @@
 
 use super::formae::{PROJECT, forma};
 use super::{BodyReader, Id, RouteResult, json};
-use crate::app::App;
-use crate::caller::Caller;
+use crate::caller::Admitted;
 use crate::endpoint::Endpoint;
 use crate::openapi::reference;
-use crate::query::Query;
 use crate::routing::{get, post};
-use axum::extract::{Request, State};
+use axum::extract::Request;
 use axum::http::StatusCode;
 use formwork_api as wire;
 use formwork_control as control;
@@ -66,25 +64,19 @@ fn of_stack(path: &'static str, id: &'static str, summary: &'static str) -> Endp
 }
 
 /// Reports a formation's drift.
-async fn show(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> RouteResult {
+async fn show(Admitted { app, principal, .. }: Admitted, Id(id): Id) -> RouteResult {
     let drift = app.control.drift_reports.formation(&principal, &id.into()).await?;
     json(StatusCode::OK, &view(drift))
 }
 
-async fn show_stack(
-    State(app): State<App>,
-    Caller(principal): Caller,
-    Id(stack): Id,
-    query: Query,
-) -> RouteResult {
+async fn show_stack(Admitted { app, principal, query }: Admitted, Id(stack): Id) -> RouteResult {
     let project = query.text(PROJECT.name).map(ProjectId::from);
     let drift = app.control.drift_reports.stack(&principal, project.as_ref(), &stack).await?;
     json(StatusCode::OK, &stack_view(drift))
 }
 
 async fn show_declared(
-    State(app): State<App>,
-    Caller(principal): Caller,
+    Admitted { app, principal, .. }: Admitted,
     Id(stack): Id,
     request: Request,
 ) -> RouteResult {
@@ -101,7 +93,7 @@ async fn show_declared(
     json(StatusCode::OK, &stack_view(drift))
 }
 
-async fn show_project(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
+async fn show_project(Admitted { app, principal, query }: Admitted) -> RouteResult {
     let project = query.text(PROJECT.name).map(ProjectId::from);
     let drift = app.control.drift_reports.project(&principal, project.as_ref()).await?;
     let is_unread = drift.stacks.iter().any(control::StackDrift::is_incomplete);

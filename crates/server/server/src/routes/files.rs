@@ -1,12 +1,11 @@
 //! The bytes of files: `/files/upload/base64`, `/files/{file_id}/download` and `…/download/base64`.
 
 use super::{BodyReader, Id, RouteResult, detached, json};
-use crate::app::App;
-use crate::caller::Caller;
+use crate::caller::Admitted;
 use crate::endpoint::Endpoint;
 use crate::openapi::reference;
 use crate::routing::{get, post};
-use axum::extract::{Request, State};
+use axum::extract::Request;
 use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::response::IntoResponse;
 use base64::{Engine as _, prelude::BASE64_STANDARD};
@@ -88,16 +87,15 @@ fn text(doc: &str) -> Json {
     json!({ "type": "string", "description": doc })
 }
 
-async fn upload_base64(State(app): State<App>, Caller(principal): Caller, request: Request) -> RouteResult {
+async fn upload_base64(Admitted { app, principal, .. }: Admitted, request: Request) -> RouteResult {
     let reader = BodyReader::in_project(Gate::UploadFile, MOST_BODY);
     let members = reader.read_fields(&app, &principal, request, &FIELDS, &["content"]).await?;
-    let control = app.control.clone();
-    let made = detached(async move { control.resources.upload_file(&principal, members).await }).await?;
+    let made = detached(async move { app.control.resources.upload_file(&principal, members).await }).await?;
     json(StatusCode::CREATED, &made)
 }
 
 /// Serves the file as an attachment, so that a browser saves it and never runs it.
-async fn download(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> RouteResult {
+async fn download(Admitted { app, principal, .. }: Admitted, Id(id): Id) -> RouteResult {
     let file = app.control.resources.download_file(&principal, &id).await?;
     let mut headers = HeaderMap::new();
     // A stored media type that is not of the form `type/subtype` is not sent.
@@ -119,7 +117,7 @@ fn in_header(character: char) -> char {
     if character.is_ascii_alphanumeric() || "._- ".contains(character) { character } else { '_' }
 }
 
-async fn download_base64(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> RouteResult {
+async fn download_base64(Admitted { app, principal, .. }: Admitted, Id(id): Id) -> RouteResult {
     let file = app.control.resources.download_file(&principal, &id).await?;
     let downloaded = json!({
         "content": BASE64_STANDARD.encode(&file.bytes),

@@ -5,7 +5,7 @@
 use super::{BodyReader, RouteResult, command_form, detached, json, large_answer};
 use crate::app::App;
 use crate::body::{RejectedBody, shaped};
-use crate::caller::Caller;
+use crate::caller::Admitted;
 use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
 use crate::openapi::reference;
@@ -16,7 +16,7 @@ use crate::request_options::{
 };
 use crate::routing::{get, post};
 use crate::{request_options, routes, views};
-use axum::extract::{Request, State};
+use axum::extract::Request;
 use axum::http::StatusCode;
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
@@ -148,12 +148,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
 }
 
 /// `POST /commands`: reads a command from JSON or from a multipart form, and runs it.
-async fn submit(
-    State(app): State<App>,
-    Caller(principal): Caller,
-    query: Query,
-    request: Request,
-) -> RouteResult {
+async fn submit(Admitted { app, principal, query }: Admitted, request: Request) -> RouteResult {
     let reader = BodyReader::in_project(Gate::ApplyForma, app.options.forma_body);
     if command_form::is_form(request.headers()) {
         return command_form::submit(&app, principal, &reader, request, &query).await;
@@ -331,20 +326,17 @@ fn decisions_in_plan_file() -> ApiFailure {
 }
 
 /// `POST /admin/discover`: lists the unmanaged objects on targets, and the types that could not be listed.
-async fn discover(
-    State(app): State<App>,
-    Caller(principal): Caller,
-    query: Query,
-    request: Request,
-) -> RouteResult {
+async fn discover(Admitted { app, principal, query }: Admitted, request: Request) -> RouteResult {
     let reader = BodyReader::in_project(Gate::ApplyForma, app.options.forma_body).or_empty();
     let body: wire::Discover = reader.read(&app, &principal, request).await?;
     let project = body.project_id.map(ProjectId::from);
-    let control = app.control.clone();
     let types: Vec<String> =
         query.text_or_empty(TYPES.name).map_or_default(|types| types.split(',').map(str::to_owned).collect());
     let found = detached(async move {
-        control.discovery.discover_types(&principal, project.as_ref(), body.target.as_deref(), &types).await
+        app.control
+            .discovery
+            .discover_types(&principal, project.as_ref(), body.target.as_deref(), &types)
+            .await
     });
     let control::DiscoveryReport { found, left_out, coverage } = found.await?;
     let view = |found: control::FoundResource| wire::FoundResource {
@@ -407,7 +399,7 @@ fn chosen<T: Copy + Default>(
 }
 
 /// `GET /extract`: generates source files for the resources that a query finds.
-async fn extract(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
+async fn extract(Admitted { app, principal, query }: Admitted) -> RouteResult {
     let control::InventoryQuery { project_id, query: wanted } = asked(&query);
     let formats = [
         ("pkl", ExtractFormat::Pkl),
@@ -429,8 +421,7 @@ async fn extract(State(app): State<App>, Caller(principal): Caller, query: Query
         secrets: chosen(&query, &SECRETS, &[("ask", SecretsAs::Asked), ("keep", SecretsAs::Kept)])?,
         new_stack: query.text(NEW_STACK.name).unwrap_or("main").to_owned(),
     };
-    let control = app.control.clone();
-    extracted(detached(async move { control.extractor.extract(&principal, wanted).await }).await?)
+    extracted(detached(async move { app.control.extractor.extract(&principal, wanted).await }).await?)
 }
 
 /// The response to an extraction.
@@ -524,12 +515,7 @@ async fn destroy(
 }
 
 /// `POST /commands/graph`: a forma's dependency graph. The query can add validation and a comparison with the state.
-async fn graph(
-    State(app): State<App>,
-    Caller(principal): Caller,
-    query: Query,
-    request: Request,
-) -> RouteResult {
+async fn graph(Admitted { app, principal, query }: Admitted, request: Request) -> RouteResult {
     let validate = query.flag(VALIDATE.name, false)?;
     let providers = query.flag(PROVIDERS.name, false)?;
     let reader = BodyReader::in_project(Gate::PlanForma, app.options.forma_body);

@@ -3,7 +3,7 @@
 use super::formae::PROVIDERS;
 use super::{BodyReader, Id, RouteResult, detached, json, page};
 use crate::app::App;
-use crate::caller::Caller;
+use crate::caller::Admitted;
 use crate::endpoint::{Endpoint, PAGING};
 use crate::failure::ApiFailure;
 use crate::openapi::{page_of, reference};
@@ -15,7 +15,7 @@ use crate::request_options::{
 use crate::routing::{MethodHandler, delete, get, post, put};
 use crate::source_lines::SentTemplate;
 use crate::{request_options, views};
-use axum::extract::{Request, State};
+use axum::extract::Request;
 use axum::http::StatusCode;
 use formwork_api::{
     CreateFormation, DeleteResult, GraphFormation, OperationAccepted, PlanFormation, UpdateFormation,
@@ -149,12 +149,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
 }
 
 /// Validates a template, by default with the handlers of its custom types. Problems in it are part of a 200 response.
-async fn validate(
-    State(app): State<App>,
-    Caller(principal): Caller,
-    query: Query,
-    request: Request,
-) -> RouteResult {
+async fn validate(Admitted { app, principal, query }: Admitted, request: Request) -> RouteResult {
     let offline = query.flag(OFFLINE.name, false)?;
     let providers = query.flag(PROVIDERS.name, false)?;
     if providers && !offline {
@@ -178,7 +173,7 @@ async fn validate(
     json(StatusCode::OK, &answer)
 }
 
-async fn graph(State(app): State<App>, Caller(principal): Caller, request: Request) -> RouteResult {
+async fn graph(Admitted { app, principal, .. }: Admitted, request: Request) -> RouteResult {
     let reader = BodyReader::open(app.options.formation_body);
     let body: GraphFormation = reader.read(&app, &principal, request).await?;
     let sent = SentTemplate::from_template(Some(&body.template));
@@ -186,17 +181,12 @@ async fn graph(State(app): State<App>, Caller(principal): Caller, request: Reque
     json(StatusCode::OK, &views::graph(sent.quoted_in_failure(&app, graph).await?))
 }
 
-async fn schema(State(app): State<App>, Caller(_): Caller) -> RouteResult {
+async fn schema(Admitted { app, .. }: Admitted) -> RouteResult {
     json(StatusCode::OK, &app.control.templates.schema())
 }
 
 /// Plans a deploy, and saves the plan if the body asks for that. With `destroy` it plans the formation's deletion.
-async fn plan(
-    State(app): State<App>,
-    Caller(principal): Caller,
-    query: Query,
-    request: Request,
-) -> RouteResult {
+async fn plan(Admitted { app, principal, query }: Admitted, request: Request) -> RouteResult {
     let strict = query.flag(STRICT.name, false)?;
     let destroy = query.flag(DESTROY.name, false)?;
     let stack = query.text(AS_STACK.name);
@@ -244,12 +234,7 @@ fn formation_to_delete(mut body: PlanFormation) -> Result<StackId, ApiFailure> {
     }
 }
 
-async fn create(
-    State(app): State<App>,
-    Caller(principal): Caller,
-    query: Query,
-    request: Request,
-) -> RouteResult {
+async fn create(Admitted { app, principal, query }: Admitted, request: Request) -> RouteResult {
     let wait = query.flag(WAIT.name, true)?;
     let reader = BodyReader::in_project(Gate::CreateFormation, app.options.formation_body);
     let body: CreateFormation = reader.read(&app, &principal, request).await?;
@@ -262,13 +247,7 @@ async fn create(
     deployed(&app, &principal, deploy, wait, StatusCode::CREATED).await
 }
 
-async fn update(
-    State(app): State<App>,
-    Caller(principal): Caller,
-    Id(id): Id,
-    query: Query,
-    request: Request,
-) -> RouteResult {
+async fn update(Admitted { app, principal, query }: Admitted, Id(id): Id, request: Request) -> RouteResult {
     let wait = query.flag(WAIT.name, true)?;
     let id = StackId::from(id);
     let reader = BodyReader::new(Gate::UpdateFormation(id.clone()), app.options.formation_body);
@@ -305,7 +284,7 @@ fn accepted(deploy: &Deploy) -> RouteResult {
 }
 
 /// Deletes a formation and its resources. Unlike a deploy, a teardown that fails is an error of the request.
-async fn destroy(State(app): State<App>, Caller(principal): Caller, Id(id): Id, query: Query) -> RouteResult {
+async fn destroy(Admitted { app, principal, query }: Admitted, Id(id): Id) -> RouteResult {
     let wait = query.flag(WAIT.name, true)?;
     let options = RequestOptions {
         decisions: decisions(&query)?,
@@ -348,7 +327,7 @@ fn decisions(query: &Query) -> Result<Decisions, ApiFailure> {
 }
 
 /// Lists formations, or finds the one with a given name.
-async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
+async fn list(Admitted { app, principal, query }: Admitted) -> RouteResult {
     let slice = query.slice()?;
     let project = query.text(PROJECT.name).map(ProjectId::from);
     if let Some(name) = query.text(NAME.name) {
@@ -361,17 +340,12 @@ async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -
     page(found.items, found.total, slice, views::formation)
 }
 
-async fn show(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> RouteResult {
+async fn show(Admitted { app, principal, .. }: Admitted, Id(id): Id) -> RouteResult {
     json(StatusCode::OK, &views::formation(app.control.formation_views.get(&principal, &id.into()).await?))
 }
 
 /// Lists a page of a formation's operations.
-async fn operations(
-    State(app): State<App>,
-    Caller(principal): Caller,
-    Id(id): Id,
-    query: Query,
-) -> RouteResult {
+async fn operations(Admitted { app, principal, query }: Admitted, Id(id): Id) -> RouteResult {
     let slice = query.slice()?;
     let found =
         app.control.formation_views.operations(&principal, &id.into(), slice.limit, slice.offset).await?;

@@ -3,8 +3,7 @@
 
 use super::formae::{PROJECT, applied, shown};
 use super::{BodyReader, Id, RouteResult, detached, json, large_answer};
-use crate::app::App;
-use crate::caller::Caller;
+use crate::caller::Admitted;
 use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
 use crate::openapi::reference;
@@ -14,7 +13,7 @@ use crate::request_options;
 use crate::request_options::{SOURCE_ENVIRONMENT, SOURCE_PROJECT, TAKE_OVER, UNKNOWN_OUTCOMES};
 use crate::routing::{get, post};
 use crate::views;
-use axum::extract::{Request, State};
+use axum::extract::Request;
 use axum::http::StatusCode;
 use formwork_api as wire;
 use formwork_control as control;
@@ -74,12 +73,12 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
 }
 
 /// Returns the plan that a past command applied.
-async fn plan(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> RouteResult {
+async fn plan(Admitted { app, principal, .. }: Admitted, Id(id): Id) -> RouteResult {
     large_answer::respond(StatusCode::OK, shown(app.control.history.plan(&principal, &id.into()).await?))
 }
 
 /// Returns a resource's properties, each with the operation that set it, and the details of those operations.
-async fn blame(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
+async fn blame(Admitted { app, principal, query }: Admitted) -> RouteResult {
     let address = query.text(ADDRESS.name).ok_or_else(|| ApiFailure::validation("`address` is required"))?;
     let asked = control::BlameQuery {
         project_id: query.text(PROJECT.name).map(ProjectId::from),
@@ -126,17 +125,11 @@ async fn blame(State(app): State<App>, Caller(principal): Caller, query: Query) 
     json(StatusCode::OK, &answer)
 }
 
-async fn roll_back(
-    State(app): State<App>,
-    Caller(principal): Caller,
-    query: Query,
-    request: Request,
-) -> RouteResult {
+async fn roll_back(Admitted { app, principal, query }: Admitted, request: Request) -> RouteResult {
     let body =
         BodyReader::in_project(Gate::PlanForma, app.options.body).read(&app, &principal, request).await?;
     let request = rollback(body, &query)?;
-    let control = app.control.clone();
-    applied(detached(async move { control.formae.roll_back(&principal, &request).await }).await?)
+    applied(detached(async move { app.control.formae.roll_back(&principal, &request).await }).await?)
 }
 
 /// Converts the body and query of a rollback to the request of its use case.
@@ -158,17 +151,11 @@ pub(super) fn rollback(body: wire::Rollback, query: &Query) -> Result<control::R
     })
 }
 
-async fn rotate(
-    State(app): State<App>,
-    Caller(principal): Caller,
-    query: Query,
-    request: Request,
-) -> RouteResult {
+async fn rotate(Admitted { app, principal, query }: Admitted, request: Request) -> RouteResult {
     let body =
         BodyReader::in_project(Gate::PlanForma, app.options.body).read(&app, &principal, request).await?;
     let request = rotation(body, &query)?;
-    let control = app.control.clone();
-    applied(detached(async move { control.formae.rotate(&principal, &request).await }).await?)
+    applied(detached(async move { app.control.formae.rotate(&principal, &request).await }).await?)
 }
 
 /// Converts the body and query of a rotation to the request of its use case.

@@ -4,14 +4,13 @@
 use super::formae::{PROJECT, QUERY, asked};
 use super::{Id, RouteResult, json};
 use crate::app::App;
-use crate::caller::Caller;
+use crate::caller::Admitted;
 use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
 use crate::openapi::{list_of, reference};
 use crate::parameter::Parameter;
 use crate::query::Query;
 use crate::routing::get;
-use axum::extract::State;
 use axum::http::StatusCode;
 use formwork_api as wire;
 use formwork_control as control;
@@ -107,7 +106,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     ]
 }
 
-async fn stacks(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
+async fn stacks(Admitted { app, principal, query }: Admitted) -> RouteResult {
     let found = app.control.inventory.stacks(&principal, &asked(&query)).await?;
     let view = |stack: control::InventoryStack| wire::FormaStack {
         id: stack.id,
@@ -120,7 +119,7 @@ async fn stacks(State(app): State<App>, Caller(principal): Caller, query: Query)
     json(StatusCode::OK, &found.into_iter().map(view).collect::<Vec<_>>())
 }
 
-async fn targets(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
+async fn targets(Admitted { app, principal, query }: Admitted) -> RouteResult {
     let found = app.control.inventory.targets(&principal, &asked(&query)).await?;
     let view = |target: control::InventoryTarget| wire::FormaTarget {
         label: target.label,
@@ -135,7 +134,7 @@ async fn targets(State(app): State<App>, Caller(principal): Caller, query: Query
     json(StatusCode::OK, &found.into_iter().map(view).collect::<Vec<_>>())
 }
 
-async fn policies(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
+async fn policies(Admitted { app, principal, query }: Admitted) -> RouteResult {
     let found = app.control.inventory.policies(&principal, &asked(&query)).await?;
     let view = |policy: control::InventoryPolicy| wire::FormaPolicy {
         label: policy.label,
@@ -146,7 +145,7 @@ async fn policies(State(app): State<App>, Caller(principal): Caller, query: Quer
     json(StatusCode::OK, &found.into_iter().map(view).collect::<Vec<_>>())
 }
 
-async fn generators(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
+async fn generators(Admitted { app, principal, query }: Admitted) -> RouteResult {
     let asked = asked(&query);
     let found =
         app.control.formae.generators(&principal, asked.project_id.as_ref(), asked.query.as_deref()).await?;
@@ -188,13 +187,13 @@ async fn sliced_resources(
     Ok(found.into_iter().skip(offset.unwrap_or(0)).take(limit.unwrap_or(usize::MAX)).collect())
 }
 
-async fn resources(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
+async fn resources(Admitted { app, principal, query }: Admitted) -> RouteResult {
     let found = sliced_resources(&app, &principal, &query).await?;
     json(StatusCode::OK, &found.into_iter().map(resource_view).collect::<Vec<_>>())
 }
 
 /// Lists resources without their properties.
-async fn summary(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
+async fn summary(Admitted { app, principal, query }: Admitted) -> RouteResult {
     let found = sliced_resources(&app, &principal, &query).await?;
     let view = |resource| {
         let mut brief = resource_view(resource);
@@ -207,12 +206,7 @@ async fn summary(State(app): State<App>, Caller(principal): Caller, query: Query
     json(StatusCode::OK, &found.into_iter().map(view).collect::<Vec<_>>())
 }
 
-async fn resource(
-    State(app): State<App>,
-    Caller(principal): Caller,
-    Id(id): Id,
-    query: Query,
-) -> RouteResult {
+async fn resource(Admitted { app, principal, query }: Admitted, Id(id): Id) -> RouteResult {
     let found = app.control.inventory.resource(&principal, asked(&query).project_id, &id).await?;
     json(StatusCode::OK, &resource_view(found))
 }
@@ -234,7 +228,7 @@ fn resource_view(resource: control::InventoryResource) -> wire::ListedResource {
     view
 }
 
-async fn stats(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
+async fn stats(Admitted { app, principal, query }: Admitted) -> RouteResult {
     let stats = app.control.inventory.stats(&principal, asked(&query).project_id).await?;
     let view = wire::Stats {
         stacks: stats.stacks,
@@ -247,7 +241,7 @@ async fn stats(State(app): State<App>, Caller(principal): Caller, query: Query) 
 }
 
 /// Lists each version of a provider with the stacks that use it.
-async fn provider_uses(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
+async fn provider_uses(Admitted { app, principal, query }: Admitted) -> RouteResult {
     let mut views = Vec::new();
     for (plugin, versions) in
         app.control.inventory.provider_uses(&principal, asked(&query).project_id).await?
@@ -267,16 +261,16 @@ fn by_name(counts: &BTreeMap<impl ToString, u64>) -> BTreeMap<String, u64> {
     counts.iter().map(|(name, count)| (name.to_string(), *count)).collect()
 }
 
-async fn plugins(State(app): State<App>, Caller(_): Caller) -> RouteResult {
+async fn plugins(Admitted { app, .. }: Admitted) -> RouteResult {
     json(StatusCode::OK, &app.control.types.plugins().iter().map(plugin_view).collect::<Vec<_>>())
 }
 
-async fn plugin(State(app): State<App>, Caller(_): Caller, Id(name): Id) -> RouteResult {
+async fn plugin(Admitted { app, .. }: Admitted, Id(name): Id) -> RouteResult {
     json(StatusCode::OK, &plugin_view(&app.control.types.plugin(&name)?))
 }
 
 /// Returns a plugin's Pkl schema, without its files if the client has them at this digest.
-async fn plugin_schema(State(app): State<App>, Caller(_): Caller, Id(name): Id, query: Query) -> RouteResult {
+async fn plugin_schema(Admitted { app, query, .. }: Admitted, Id(name): Id) -> RouteResult {
     let name = app.control.types.plugin(&name)?.name;
     let source = app.options.schemas.clone();
     let digest = query.text(DIGEST.name).map(str::to_owned);

@@ -1,15 +1,12 @@
 //! `/logins` and `/whoami`. No response here contains a token (INV-9).
 
 use super::{Id, RouteResult, json, page};
-use crate::app::App;
-use crate::caller::Caller;
+use crate::caller::Admitted;
 use crate::credential_views as views;
 use crate::endpoint::{Endpoint, PAGING};
 use crate::openapi::{page_of, reference};
 use crate::parameter::Parameter;
-use crate::query::Query;
 use crate::routing::{delete, get};
-use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::IntoResponse;
 use formwork_core_model::ActorId;
@@ -42,19 +39,19 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     ]
 }
 
-async fn whoami(State(app): State<App>, Caller(principal): Caller) -> RouteResult {
+async fn whoami(Admitted { app, principal, .. }: Admitted) -> RouteResult {
     let identity = app.control.logins.identity(&principal).await?;
     json(StatusCode::OK, &views::identity(principal, identity))
 }
 
-async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
+async fn list(Admitted { app, principal, query }: Admitted) -> RouteResult {
     let slice = query.slice()?;
     let actor = query.text(ACTOR.name).map(ActorId::from);
     let found = app.control.logins.list(&principal, actor.as_ref(), slice.limit, slice.offset).await?;
     page(found.items, found.total, slice, |login| views::login(login, &principal))
 }
 
-async fn destroy(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> RouteResult {
+async fn destroy(Admitted { app, principal, .. }: Admitted, Id(id): Id) -> RouteResult {
     app.control.logins.delete(&principal, &id).await?;
     Ok(StatusCode::NO_CONTENT.into_response())
 }

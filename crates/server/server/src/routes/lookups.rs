@@ -1,14 +1,13 @@
 //! `/lookups`: reads a data source or a stack's outputs for a forma that is being evaluated.
 
 use super::{BodyReader, RouteResult, detached, json};
-use crate::app::App;
-use crate::caller::Caller;
+use crate::caller::Admitted;
 use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
 use crate::openapi::reference;
 use crate::plan_views::lookup_view;
 use crate::routing::post;
-use axum::extract::{Request, State};
+use axum::extract::Request;
 use axum::http::StatusCode;
 use formwork_api as wire;
 use formwork_control::{Gate, LookUp};
@@ -28,7 +27,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
 }
 
 /// Reads the value. With `recorded` it returns the values that the lookup had when stacks were last applied.
-async fn look_up(State(app): State<App>, Caller(principal): Caller, request: Request) -> RouteResult {
+async fn look_up(Admitted { app, principal, .. }: Admitted, request: Request) -> RouteResult {
     let reader = BodyReader::in_project(Gate::PlanForma, Lookup::MAX_BYTES);
     let body: wire::LookupRequest = reader.read(&app, &principal, request).await?;
     if body.kind == StateQuestion::KIND {

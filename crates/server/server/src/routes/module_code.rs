@@ -4,13 +4,13 @@ use super::formae::PROJECT;
 use super::{Id, RouteResult, json};
 use crate::app::App;
 use crate::body::read_bytes;
-use crate::caller::Caller;
+use crate::caller::Admitted;
 use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
 use crate::parameter::Parameter;
 use crate::query::Query;
 use crate::routing::{get, put};
-use axum::extract::{Request, State};
+use axum::extract::Request;
 use axum::http::StatusCode;
 use formwork_control::{Principal, Upload};
 use formwork_core_model::{ProjectId, Secret};
@@ -59,19 +59,17 @@ async fn offer(
     Ok(app.control.sent_code.offer(caller, project.as_ref(), checksum, target).await?)
 }
 
-async fn ask(State(app): State<App>, Caller(caller): Caller, Id(checksum): Id, query: Query) -> RouteResult {
-    let upload = offer(&app, &caller, &checksum, &query).await?;
+async fn ask(Admitted { app, principal, query }: Admitted, Id(checksum): Id) -> RouteResult {
+    let upload = offer(&app, &principal, &checksum, &query).await?;
     json(StatusCode::OK, &serde_json::json!({ "needed": upload.is_some() }))
 }
 
 async fn send(
-    State(app): State<App>,
-    Caller(caller): Caller,
+    Admitted { app, principal, query }: Admitted,
     Id(checksum): Id,
-    query: Query,
     request: Request,
 ) -> RouteResult {
-    let upload = offer(&app, &caller, &checksum, &query).await?;
+    let upload = offer(&app, &principal, &checksum, &query).await?;
     // Even if another job was first, the body is read, or the client could fail while it writes.
     let package = read_bytes(request.into_body(), app.options.forma_body, app.options.body_timeout).await?;
     let is_needed = upload.is_some();

@@ -1,8 +1,7 @@
 //! `/operations`: show an operation (one run of a plan), follow its events, or cancel it.
 
 use super::{BodyReader, Id, RouteResult, json};
-use crate::app::App;
-use crate::caller::Caller;
+use crate::caller::Admitted;
 use crate::endpoint::{Endpoint, PAGING};
 use crate::failure::ApiFailure;
 use crate::openapi::reference;
@@ -10,7 +9,7 @@ use crate::parameter::Parameter;
 use crate::query::Query;
 use crate::routing::{get, post};
 use crate::{stream, views};
-use axum::extract::{Request, State};
+use axum::extract::Request;
 use axum::http::{HeaderMap, StatusCode, header};
 use formwork_api::{CancelOperation, EventPage};
 use formwork_core_model::OperationId;
@@ -51,7 +50,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
 }
 
 /// Returns an operation, with its restore report and its emergency reason if it has them.
-async fn show(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> RouteResult {
+async fn show(Admitted { app, principal, .. }: Admitted, Id(id): Id) -> RouteResult {
     let view = app.control.operations.get(&principal, &id.into()).await?;
     let report = app.control.instance.restore_report(&view.record.id).await?;
     let emergency = app.control.history.emergency(&view.record).await?;
@@ -68,12 +67,7 @@ async fn show(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> 
     json(StatusCode::OK, &operation)
 }
 
-async fn cancel(
-    State(app): State<App>,
-    Caller(principal): Caller,
-    Id(id): Id,
-    request: Request,
-) -> RouteResult {
+async fn cancel(Admitted { app, principal, .. }: Admitted, Id(id): Id, request: Request) -> RouteResult {
     let reader = BodyReader { optional: true, ..BodyReader::open(app.options.body) };
     let body: CancelOperation = reader.read(&app, &principal, request).await?;
     let id = app.control.operations.resolve_invocation(&principal, id.into()).await?;
@@ -82,13 +76,7 @@ async fn cancel(
 }
 
 /// Returns a page of an operation's events, or streams them if the client accepts `text/event-stream`.
-async fn events(
-    State(app): State<App>,
-    Caller(principal): Caller,
-    Id(id): Id,
-    headers: HeaderMap,
-    query: Query,
-) -> RouteResult {
+async fn events(Admitted { app, principal, query }: Admitted, Id(id): Id, headers: HeaderMap) -> RouteResult {
     let id = OperationId::from(id);
     let after = cursor(&headers, &query)?;
     if wants_stream(&headers) {

@@ -1,13 +1,12 @@
 //! `/orchestrations/validate`: checking a graph without making an orchestration.
 
 use super::{BodyReader, RouteResult, json};
-use crate::app::App;
-use crate::caller::Caller;
+use crate::caller::Admitted;
 use crate::endpoint::Endpoint;
 use crate::openapi::reference;
 use crate::routing::post;
 use crate::views;
-use axum::extract::{Request, State};
+use axum::extract::Request;
 use axum::http::StatusCode;
 use formwork_control::{Gate, Resources};
 use formwork_core_model::Json;
@@ -51,7 +50,7 @@ fn body() -> Json {
     body
 }
 
-async fn validate(State(app): State<App>, Caller(principal): Caller, request: Request) -> RouteResult {
+async fn validate(Admitted { app, principal, .. }: Admitted, request: Request) -> RouteResult {
     let reader = BodyReader::in_project(Gate::ValidateOrchestration, app.options.body);
     let members = reader.read_fields(&app, &principal, request, &FIELDS, &REQUIRED).await?;
     let found = Resources::validate_orchestration(&principal, members)?;

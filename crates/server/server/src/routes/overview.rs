@@ -2,15 +2,12 @@
 
 use super::formae::PROJECT;
 use super::{Id, RouteResult, drift, json, page, state};
-use crate::app::App;
-use crate::caller::Caller;
+use crate::caller::Admitted;
 use crate::endpoint::{Endpoint, PAGING};
 use crate::failure::ApiFailure;
 use crate::openapi::{page_of, reference};
 use crate::parameter::Parameter;
-use crate::query::Query;
 use crate::routing::get;
-use axum::extract::State;
 use axum::http::StatusCode;
 use formwork_api as wire;
 use formwork_control as control;
@@ -80,7 +77,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
 }
 
 /// Summarises the stacks and formations of a project.
-async fn stacks(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
+async fn stacks(Admitted { app, principal, query }: Admitted) -> RouteResult {
     let text = |parameter| query.text(parameter).map(str::to_owned);
     let filter = control::StackFilter {
         project_id: query.text(PROJECT.name).map(ProjectId::from),
@@ -147,7 +144,7 @@ fn stack(stack: control::StackSummary) -> wire::StackOverview {
 }
 
 /// Searches the resources in the state, each with the drift that the last sync found.
-async fn resources(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
+async fn resources(Admitted { app, principal, query }: Admitted) -> RouteResult {
     let slice = query.slice()?;
     let filter = control::ResourceFilter {
         project_id: query.text(PROJECT.name).map(ProjectId::from),
@@ -167,12 +164,7 @@ async fn resources(State(app): State<App>, Caller(principal): Caller, query: Que
 }
 
 /// Returns the graph of references in a stack's state.
-async fn graph(
-    State(app): State<App>,
-    Caller(principal): Caller,
-    Id(stack): Id,
-    query: Query,
-) -> RouteResult {
+async fn graph(Admitted { app, principal, query }: Admitted, Id(stack): Id) -> RouteResult {
     let project = query.text(PROJECT.name).map(ProjectId::from);
     let asked = control::GraphQuery {
         project_id: project.as_ref(),

@@ -2,16 +2,14 @@
 
 use super::formations::{WAIT, deployed};
 use super::{BodyReader, Id, RouteResult, detached, json};
-use crate::app::App;
-use crate::caller::Caller;
+use crate::caller::Admitted;
 use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
 use crate::openapi::{list_of, reference};
 use crate::parameter::Parameter;
-use crate::query::Query;
 use crate::request_options::SOURCE_ENVIRONMENT;
 use crate::routing::{get, post};
-use axum::extract::{Request, State};
+use axum::extract::Request;
 use axum::http::StatusCode;
 use formwork_api::ApplyPlan;
 use formwork_control::{Gate, ObservePolicy};
@@ -63,7 +61,7 @@ fn hash(text: &str) -> Result<PlanHash, ApiFailure> {
         .map_err(|_| ApiFailure::new(ErrorCode::ResourceNotFound, format!("Plan '{text}' not found.")))
 }
 
-async fn show(State(app): State<App>, Caller(principal): Caller, Id(id): Id, query: Query) -> RouteResult {
+async fn show(Admitted { app, principal, query }: Admitted, Id(id): Id) -> RouteResult {
     let observe = if query.flag(OBSERVE.name, false)? { ObservePolicy::Live } else { ObservePolicy::Off };
     let options = crate::request_options::of_query(&query)?;
     let saved = app.control.formations.saved_plan(&principal, hash(&id)?, observe, None, &options).await?;
@@ -71,13 +69,7 @@ async fn show(State(app): State<App>, Caller(principal): Caller, Id(id): Id, que
 }
 
 /// Checks a saved plan against the live objects, as its apply would, and changes nothing.
-async fn check(
-    State(app): State<App>,
-    Caller(principal): Caller,
-    Id(id): Id,
-    query: Query,
-    request: Request,
-) -> RouteResult {
+async fn check(Admitted { app, principal, query }: Admitted, Id(id): Id, request: Request) -> RouteResult {
     let hash = hash(&id)?;
     let body: ApplyPlan = BodyReader::open(app.options.body).read(&app, &principal, request).await?;
     let options = crate::request_options::of_query(&query)?;
@@ -91,13 +83,7 @@ async fn check(
     json(StatusCode::OK, &answer)
 }
 
-async fn apply(
-    State(app): State<App>,
-    Caller(principal): Caller,
-    Id(id): Id,
-    query: Query,
-    request: Request,
-) -> RouteResult {
+async fn apply(Admitted { app, principal, query }: Admitted, Id(id): Id, request: Request) -> RouteResult {
     let wait = query.flag(WAIT.name, true)?;
     let hash = hash(&id)?;
     let body: ApplyPlan =

@@ -1,14 +1,12 @@
 //! `/projects/{project_id}/prices`: a project's whole price list.
 
 use super::{BodyReader, Id, RouteResult, detached, json};
-use crate::app::App;
-use crate::caller::Caller;
+use crate::caller::Admitted;
 use crate::endpoint::{Endpoint, PAGING};
 use crate::failure::ApiFailure;
 use crate::openapi::{page_of, reference};
-use crate::query::Query;
 use crate::routing::{get, put};
-use axum::extract::{Request, State};
+use axum::extract::Request;
 use axum::http::StatusCode;
 use formwork_control::Gate;
 use formwork_core_model::{Json, ProjectId, TypeName};
@@ -54,7 +52,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
 }
 
 /// Returns a page of a project's prices in `data`, and all of them in `prices` if no page was asked for.
-async fn list(State(app): State<App>, Caller(principal): Caller, Id(id): Id, query: Query) -> RouteResult {
+async fn list(Admitted { app, principal, query }: Admitted, Id(id): Id) -> RouteResult {
     let slice = query.slice()?;
     // Fails if the project does not exist or the caller may not see it.
     app.control.projects.get(&principal, &ProjectId::from(id.as_str())).await?;
@@ -79,21 +77,15 @@ async fn list(State(app): State<App>, Caller(principal): Caller, Id(id): Id, que
 }
 
 /// Adds or updates the prices in the body, all or none.
-async fn set_prices(
-    State(app): State<App>,
-    Caller(principal): Caller,
-    Id(id): Id,
-    request: Request,
-) -> RouteResult {
+async fn set_prices(Admitted { app, principal, .. }: Admitted, Id(id): Id, request: Request) -> RouteResult {
     let project = ProjectId::from(id);
     let reader = BodyReader::new(Gate::SetPrices(project.clone()), app.options.body);
     let mut members = reader.read_fields(&app, &principal, request, &["prices"], &["prices"]).await?;
     let Some(Json::Array(prices)) = members.shift_remove("prices") else {
         return Err(ApiFailure::validation("`prices` must be an array"));
     };
-    let control = app.control.clone();
     let set =
-        detached(async move { control.resources.set_project_prices(&principal, &project, prices).await })
+        detached(async move { app.control.resources.set_project_prices(&principal, &project, prices).await })
             .await?;
     json(StatusCode::OK, &json!({ "data": set, "prices": set }))
 }

@@ -1,13 +1,11 @@
 //! `/progress`: how far a request of the caller is.
 
 use super::{Id, RouteResult, json};
-use crate::app::App;
-use crate::caller::Caller;
+use crate::caller::Admitted;
 use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
 use crate::openapi::reference;
 use crate::routing::get;
-use axum::extract::State;
 use axum::http::StatusCode;
 use formwork_core_model::ErrorCode;
 
@@ -25,7 +23,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
 }
 
 /// Returns the progress of one of the caller's running requests. Another caller's request is reported as missing.
-async fn progress(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> RouteResult {
+async fn progress(Admitted { app, principal, .. }: Admitted, Id(id): Id) -> RouteResult {
     let Some(progress) = app.recorded.progress(&principal, id) else {
         let message = "This server is answering no request of yours with that id.";
         return Err(ApiFailure::new(ErrorCode::ResourceNotFound, message));

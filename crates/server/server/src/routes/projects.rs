@@ -1,14 +1,12 @@
 //! `/projects`: create, read, update and delete projects.
 
 use super::{BodyReader, Id, RouteResult, json, page};
-use crate::app::App;
-use crate::caller::Caller;
+use crate::caller::Admitted;
 use crate::endpoint::{Endpoint, PAGING};
 use crate::openapi::{page_of, reference};
-use crate::query::Query;
 use crate::routing::{delete, get, patch, post};
 use crate::views;
-use axum::extract::{Request, State};
+use axum::extract::Request;
 use axum::http::StatusCode;
 use axum::response::IntoResponse;
 use formwork_api::CreateProject;
@@ -45,7 +43,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     ]
 }
 
-async fn create(State(app): State<App>, Caller(principal): Caller, request: Request) -> RouteResult {
+async fn create(Admitted { app, principal, .. }: Admitted, request: Request) -> RouteResult {
     let reader = BodyReader::new(
         Gate::Admin { action: "projects:CreateProject", srn_type: "project" },
         app.options.body,
@@ -54,29 +52,24 @@ async fn create(State(app): State<App>, Caller(principal): Caller, request: Requ
     json(StatusCode::CREATED, &views::project(app.control.projects.create(&principal, &body.name).await?))
 }
 
-async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
+async fn list(Admitted { app, principal, query }: Admitted) -> RouteResult {
     let slice = query.slice()?;
     let found = app.control.projects.list(&principal, slice.limit, slice.offset).await?;
     page(found.items, found.total, slice, views::project)
 }
 
-async fn show(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> RouteResult {
+async fn show(Admitted { app, principal, .. }: Admitted, Id(id): Id) -> RouteResult {
     json(StatusCode::OK, &views::project(app.control.projects.get(&principal, &id.into()).await?))
 }
 
-async fn update(
-    State(app): State<App>,
-    Caller(principal): Caller,
-    Id(id): Id,
-    request: Request,
-) -> RouteResult {
+async fn update(Admitted { app, principal, .. }: Admitted, Id(id): Id, request: Request) -> RouteResult {
     let id = ProjectId::from(id);
     let reader = BodyReader::new(Gate::UpdateProject(id.clone()), app.options.body);
     let body = reader.read_any(&app, &principal, request).await?;
     json(StatusCode::OK, &views::project(app.control.projects.update(&principal, &id, body).await?))
 }
 
-async fn destroy(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> RouteResult {
+async fn destroy(Admitted { app, principal, .. }: Admitted, Id(id): Id) -> RouteResult {
     app.control.projects.delete(&principal, &id.into()).await?;
     Ok(StatusCode::NO_CONTENT.into_response())
 }

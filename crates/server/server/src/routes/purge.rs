@@ -1,14 +1,11 @@
 //! `/formations/purge-secret-outputs`: lets an admin remove credentials from the stored outputs of formations.
 
 use super::{RouteResult, detached, json};
-use crate::app::App;
-use crate::caller::Caller;
+use crate::caller::Admitted;
 use crate::endpoint::Endpoint;
 use crate::openapi::reference;
 use crate::parameter::Parameter;
-use crate::query::Query;
 use crate::routing::post;
-use axum::extract::State;
 use axum::http::StatusCode;
 use formwork_api as wire;
 use formwork_control as control;
@@ -33,11 +30,11 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     ]
 }
 
-async fn purge(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
+async fn purge(Admitted { app, principal, query }: Admitted) -> RouteResult {
     let dry_run = query.flag(DRY_RUN.name, false)?;
-    let control = app.control.clone();
     let purge =
-        detached(async move { control.formations.purge_secret_outputs(&principal, dry_run).await }).await?;
+        detached(async move { app.control.formations.purge_secret_outputs(&principal, dry_run).await })
+            .await?;
     json(StatusCode::OK, &view(purge))
 }
 

@@ -2,15 +2,12 @@
 
 use super::formae::PROJECT;
 use super::{RouteResult, json};
-use crate::app::App;
-use crate::caller::Caller;
+use crate::caller::Admitted;
 use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
 use crate::guard::REMOTE_STATE_PATH;
 use crate::parameter::Parameter;
-use crate::query::Query;
 use crate::routing::get;
-use axum::extract::State;
 use axum::http::StatusCode;
 use formwork_core_model::{Json, ProjectId};
 
@@ -31,7 +28,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     ]
 }
 
-async fn outputs(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
+async fn outputs(Admitted { app, principal, query }: Admitted) -> RouteResult {
     let project = query.text(PROJECT.name).map(ProjectId::from);
     let stack = query.text(STACK.name).ok_or_else(|| ApiFailure::validation("`stack` is required"))?;
     let found = app.control.state.readable_outputs(&principal, project.as_ref(), stack).await?;

@@ -5,14 +5,13 @@
 use super::marks::{RequestEffect, marked, marked_empty, owner};
 use super::{BodyReader, RouteResult, detached, json, page};
 use crate::app::App;
-use crate::caller::Caller;
+use crate::caller::Admitted;
 use crate::endpoint::{Endpoint, PAGING};
 use crate::failure::ApiFailure;
 use crate::openapi::{page_of, page_of_schema, reference, type_schema};
 use crate::parameter::Parameter;
-use crate::query::Query;
 use crate::routing::{MethodHandler, delete, get, on, post};
-use axum::extract::{FromRequestParts, Path, Request, State};
+use axum::extract::{FromRequestParts, Path, Request};
 use axum::http::request::Parts;
 use axum::http::{Method, StatusCode};
 use formwork_api::DeleteResult;
@@ -53,9 +52,8 @@ fn shown(route: &RestRoute) -> Json {
 }
 
 fn create_endpoint(route: &'static RestRoute) -> Option<Endpoint> {
-    let handler = post(move |State(app), Caller(principal), ids: PathIds, request: Request| {
-        create(app, principal, route, ids, request)
-    });
+    let handler =
+        post(move |admitted: Admitted, ids: PathIds, request: Request| create(admitted, route, ids, request));
     let made = endpoint(route, route.path, route.create?, handler)
         .body(reference(&type_schema(route.type_name, "Create")))
         .answers(route.create_status, shown(route))
@@ -64,9 +62,7 @@ fn create_endpoint(route: &'static RestRoute) -> Option<Endpoint> {
 }
 
 fn list_endpoint(route: &'static RestRoute) -> Endpoint {
-    let handler = get(move |State(app), Caller(principal), ids: PathIds, query: Query| {
-        list(app, principal, route, ids, query)
-    });
+    let handler = get(move |admitted: Admitted, ids: PathIds| list(admitted, route, ids));
     // The parent's id comes from the path, so it is not a query parameter.
     let filters =
         route.list_filters.iter().filter(|name| route.parent.is_none_or(|parent| parent.property != **name));
@@ -83,7 +79,7 @@ fn filter_kind(name: &str) -> &'static str {
 }
 
 fn get_endpoint(route: &'static RestRoute) -> Endpoint {
-    let handler = get(move |State(app), Caller(principal), ids: PathIds| show(app, principal, route, ids));
+    let handler = get(move |admitted: Admitted, ids: PathIds| show(admitted, route, ids));
     endpoint(route, &item(route), route.get, handler).answers(200, shown(route)).refuses(&[404])
 }
 
@@ -95,8 +91,8 @@ fn update_endpoints(route: &'static RestRoute) -> Vec<Endpoint> {
             UpdateMode::Put => (Method::PUT, "Put"),
             UpdateMode::Patch => (Method::PATCH, "Patch"),
         };
-        let handler = on(method, move |State(app), Caller(principal), ids: PathIds, request: Request| {
-            update(app, principal, route, ids, request)
+        let handler = on(method, move |admitted: Admitted, ids: PathIds, request: Request| {
+            update(admitted, route, ids, request)
         });
         let mut endpoint = endpoint(route, &path, operation, handler)
             .body(reference(&type_schema(route.type_name, body)))
@@ -113,9 +109,7 @@ fn update_endpoints(route: &'static RestRoute) -> Vec<Endpoint> {
 
 /// The endpoint that deletes an item, if the type has one.
 fn deletion(route: &'static RestRoute) -> Option<Endpoint> {
-    let handler = delete(move |State(app), Caller(principal), ids: PathIds, query: Query| {
-        destroy(app, principal, route, ids, query)
-    });
+    let handler = delete(move |admitted: Admitted, ids: PathIds| destroy(admitted, route, ids));
     let deletion = endpoint(route, &item(route), route.delete?, handler)
         .query(route.force.then_some(FORCE))
         .refuses(&[404, 409]);
@@ -137,8 +131,8 @@ fn action_endpoint(route: &'static RestRoute, action: &'static RestAction) -> En
         ActionMethod::Patch => Method::PATCH,
         ActionMethod::Delete => Method::DELETE,
     };
-    let handler = on(method, move |State(app), Caller(principal), ids: PathIds, request: Request| {
-        act(app, principal, route, action, ids, request)
+    let handler = on(method, move |admitted: Admitted, ids: PathIds, request: Request| {
+        act(admitted, route, action, ids, request)
     });
     let path = format!("{}/{}", item(route), action.path);
     let endpoint = endpoint(route, &path, action.operation, handler)
@@ -157,9 +151,8 @@ fn list_related_endpoint(
     action: &'static RestAction,
     listed: &'static RelatedList,
 ) -> Endpoint {
-    let handler = get(move |State(app), Caller(principal), ids: PathIds, query: Query| {
-        list_related(app, principal, route, action, listed, ids, query)
-    });
+    let handler =
+        get(move |admitted: Admitted, ids: PathIds| list_related(admitted, route, action, listed, ids));
     let item_schema = type_schema(listed.type_name, "");
     let schema = if listed.as_tree {
         page_of_schema(&serde_json::json!({
@@ -235,8 +228,7 @@ fn words(operation: &str) -> String {
 
 /// Creates an object. The status is 200 if the type returns an existing one instead.
 async fn create(
-    app: App,
-    principal: Principal,
+    Admitted { app, principal, .. }: Admitted,
     route: &RestRoute,
     ids: PathIds,
     request: Request,
@@ -259,7 +251,7 @@ async fn create(
     json(StatusCode::from_u16(status).unwrap_or(StatusCode::CREATED), &made.shown)
 }
 
-async fn list(app: App, principal: Principal, route: &RestRoute, ids: PathIds, query: Query) -> RouteResult {
+async fn list(Admitted { app, principal, query }: Admitted, route: &RestRoute, ids: PathIds) -> RouteResult {
     let slice = query.slice()?;
     let mut filters = query.filters();
     let parent = ids.parent(&app, &principal, route, None).await?;
@@ -281,13 +273,11 @@ async fn list(app: App, principal: Principal, route: &RestRoute, ids: PathIds, q
 
 /// Lists a page of the objects that refer to an item, such as a conversation's messages.
 async fn list_related(
-    app: App,
-    principal: Principal,
+    Admitted { app, principal, query }: Admitted,
     route: &RestRoute,
     action: &RestAction,
     listed: &RelatedList,
     ids: PathIds,
-    query: Query,
 ) -> RouteResult {
     let slice = query.slice()?;
     let id = ids.item(&app, &principal, route).await?;
@@ -297,7 +287,7 @@ async fn list_related(
     page(found.items, found.total, slice, |item| item)
 }
 
-async fn show(app: App, principal: Principal, route: &RestRoute, ids: PathIds) -> RouteResult {
+async fn show(Admitted { app, principal, .. }: Admitted, route: &RestRoute, ids: PathIds) -> RouteResult {
     let ids = ids.with_version_id(&app, &principal, route).await?;
     let id = ids.item(&app, &principal, route).await?;
     let type_name = TypeName::from(route.type_name);
@@ -324,8 +314,7 @@ async fn add_key_status(app: &App, route: &RestRoute, shown: &mut Json) -> Resul
 }
 
 async fn update(
-    app: App,
-    principal: Principal,
+    Admitted { app, principal, .. }: Admitted,
     route: &RestRoute,
     ids: PathIds,
     request: Request,
@@ -344,19 +333,16 @@ async fn update(
 }
 
 async fn destroy(
-    app: App,
-    principal: Principal,
+    Admitted { app, principal, query }: Admitted,
     route: &RestRoute,
     ids: PathIds,
-    query: Query,
 ) -> RouteResult {
     let force = query.flag(FORCE.name, false)?;
     let type_name = TypeName::from(route.type_name);
     let id = ids.item(&app, &principal, route).await?.to_owned();
     // The owner is looked up first, while the object still exists.
     let owner = owner(&app, &type_name, &id).await?;
-    let control = app.control.clone();
-    detached(async move { control.resources.delete(&principal, &type_name, &id, force).await }).await?;
+    detached(async move { app.control.resources.delete(&principal, &type_name, &id, force).await }).await?;
     match route.delete_status {
         DeleteStatus::NoContent => Ok(marked_empty(RequestEffect::Deleted, owner.as_ref())),
         DeleteStatus::Ok => {
@@ -368,8 +354,7 @@ async fn destroy(
 
 /// Runs an action on an item, with its body if it takes one.
 async fn act(
-    app: App,
-    principal: Principal,
+    Admitted { app, principal, .. }: Admitted,
     route: &RestRoute,
     action: &'static RestAction,
     ids: PathIds,
@@ -389,10 +374,11 @@ async fn act(
     // A read-only action changes nothing that a formation could undo, so it needs no warning.
     let owner = if action.only_shows() { None } else { owner(&app, &type_name, &id).await? };
     let of = id.clone();
-    let control = app.control.clone();
     let answer =
-        detached(async move { control.resources.act_on(&principal, &type_name, &id, action, body).await })
-            .await?;
+        detached(
+            async move { app.control.resources.act_on(&principal, &type_name, &id, action, body).await },
+        )
+        .await?;
     let status = StatusCode::from_u16(action.status).unwrap_or(StatusCode::OK);
     marked(RequestEffect::Changed, &of, owner.as_ref(), status, answer)
 }

@@ -3,7 +3,7 @@
 use super::formae::{self, PROJECT};
 use super::{BodyReader, Id, RouteResult, detached, history, json, large_answer, page, state};
 use crate::app::App;
-use crate::caller::Caller;
+use crate::caller::Admitted;
 use crate::endpoint::{Endpoint, PAGING};
 use crate::failure::ApiFailure;
 use crate::openapi::{list_of, page_of, reference};
@@ -15,7 +15,7 @@ use crate::request_options::{
 };
 use crate::routing::{get, post};
 use crate::{request_options, views};
-use axum::extract::{Request, State};
+use axum::extract::Request;
 use axum::http::{HeaderValue, StatusCode};
 use formwork_api as wire;
 use formwork_control as control;
@@ -113,12 +113,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
 }
 
 /// Plans a change and stores it as a review. With `unchanged` it only outdates the open reviews of the same source.
-async fn submit(
-    State(app): State<App>,
-    Caller(principal): Caller,
-    query: Query,
-    request: Request,
-) -> RouteResult {
+async fn submit(Admitted { app, principal, query }: Admitted, request: Request) -> RouteResult {
     let mut body: wire::SubmitReview =
         BodyReader::open(app.options.forma_body).read(&app, &principal, request).await?;
     let plan_hash = views::plan_hash(body.plan_hash.take())?;
@@ -207,7 +202,7 @@ fn proposal(
     })?
 }
 
-async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
+async fn list(Admitted { app, principal, query }: Admitted) -> RouteResult {
     let status =
         query.text(STATUS.name).map(|text| serde_json::from_value(text.into())).transpose().map_err(
             |_| {
@@ -228,41 +223,25 @@ async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -
     page(found.items, found.total, slice, |review| view(&app, review))
 }
 
-async fn show(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> RouteResult {
+async fn show(Admitted { app, principal, .. }: Admitted, Id(id): Id) -> RouteResult {
     answer(&app, StatusCode::OK, app.control.reviews.get(&principal, &id).await?)
 }
 
-async fn approve(
-    State(app): State<App>,
-    Caller(principal): Caller,
-    Id(id): Id,
-    request: Request,
-) -> RouteResult {
+async fn approve(Admitted { app, principal, .. }: Admitted, Id(id): Id, request: Request) -> RouteResult {
     let body: wire::DecideReview =
         BodyReader::open(app.options.body).or_empty().read(&app, &principal, request).await?;
     let hash = views::plan_hash(body.plan_hash)?;
     answer(&app, StatusCode::OK, app.control.reviews.approve(&principal, &id, body.comment, hash).await?)
 }
 
-async fn reject(
-    State(app): State<App>,
-    Caller(principal): Caller,
-    Id(id): Id,
-    request: Request,
-) -> RouteResult {
+async fn reject(Admitted { app, principal, .. }: Admitted, Id(id): Id, request: Request) -> RouteResult {
     let body: wire::DecideReview =
         BodyReader::open(app.options.body).or_empty().read(&app, &principal, request).await?;
     answer(&app, StatusCode::OK, app.control.reviews.reject(&principal, &id, body.comment).await?)
 }
 
 /// Starts the plan of an approved review. If the body has a source, its plan must have the same changes.
-async fn apply(
-    State(app): State<App>,
-    Caller(principal): Caller,
-    Id(id): Id,
-    query: Query,
-    request: Request,
-) -> RouteResult {
+async fn apply(Admitted { app, principal, query }: Admitted, Id(id): Id, request: Request) -> RouteResult {
     let has_chosen_project = Query::default_project(request.uri())?.is_some();
     let body: wire::SubmitReview =
         BodyReader::open(app.options.forma_body).or_empty().read(&app, &principal, request).await?;
@@ -297,7 +276,7 @@ async fn apply(
 }
 
 /// Lists the stacks that require approval.
-async fn required(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
+async fn required(Admitted { app, principal, query }: Admitted) -> RouteResult {
     let project = query.text(PROJECT.name).map(ProjectId::from);
     let view = |(stack, requirement): (String, Requirement)| {
         let mut view = wire::ApprovalRequirement::default();
@@ -329,7 +308,7 @@ fn requirement_of(body: &wire::ApprovalRequirement) -> Result<Requirement, ApiFa
 }
 
 /// Makes a stack require approval. A warning from the use case is sent in a header.
-async fn require(State(app): State<App>, Caller(principal): Caller, request: Request) -> RouteResult {
+async fn require(Admitted { app, principal, .. }: Admitted, request: Request) -> RouteResult {
     let body: wire::ApprovalRequirement =
         BodyReader::open(app.options.body).read(&app, &principal, request).await?;
     let requirement = requirement_of(&body)?;

@@ -1,14 +1,12 @@
 //! `/formations/{formation_id}/revisions`: the template and parameters of each deploy of a formation.
 
 use super::{Id, RouteResult, json, page};
-use crate::app::App;
-use crate::caller::Caller;
+use crate::caller::Admitted;
 use crate::endpoint::{Endpoint, PAGING};
 use crate::failure::ApiFailure;
 use crate::openapi::{page_of, reference};
-use crate::query::Query;
 use crate::routing::get;
-use axum::extract::{Path, State};
+use axum::extract::Path;
 use axum::http::StatusCode;
 use formwork_api as wire;
 use formwork_control as control;
@@ -38,7 +36,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     ]
 }
 
-async fn list(State(app): State<App>, Caller(principal): Caller, Id(id): Id, query: Query) -> RouteResult {
+async fn list(Admitted { app, principal, query }: Admitted, Id(id): Id) -> RouteResult {
     let slice = query.slice()?;
     let found =
         app.control.formation_views.revisions(&principal, &id.into(), slice.limit, slice.offset).await?;
@@ -46,8 +44,7 @@ async fn list(State(app): State<App>, Caller(principal): Caller, Id(id): Id, que
 }
 
 async fn show(
-    State(app): State<App>,
-    Caller(principal): Caller,
+    Admitted { app, principal, .. }: Admitted,
     ids: Result<Path<(String, String)>, axum::extract::rejection::PathRejection>,
 ) -> RouteResult {
     // A malformed id is reported as a missing revision.

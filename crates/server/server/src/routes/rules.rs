@@ -2,13 +2,11 @@
 
 use super::formae::PROJECT;
 use super::{BodyReader, Id, RouteResult, json};
-use crate::app::App;
-use crate::caller::Caller;
+use crate::caller::Admitted;
 use crate::endpoint::Endpoint;
 use crate::openapi::{list_of, reference};
-use crate::query::Query;
 use crate::routing::{delete, get, post};
-use axum::extract::{Request, State};
+use axum::extract::Request;
 use axum::http::StatusCode;
 use axum::response::IntoResponse as _;
 use formwork_api as wire;
@@ -48,14 +46,14 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     ]
 }
 
-async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
+async fn list(Admitted { app, principal, query }: Admitted) -> RouteResult {
     let project = query.text(PROJECT.name).map(ProjectId::from);
     let found = app.control.rules.list(&principal, project.as_ref()).await?;
     json(StatusCode::OK, &found.into_iter().map(|(name, rule)| view(name, rule)).collect::<Vec<_>>())
 }
 
 /// Stores or replaces a rule, and returns it with its warnings.
-async fn store(State(app): State<App>, Caller(principal): Caller, request: Request) -> RouteResult {
+async fn store(Admitted { app, principal, .. }: Admitted, request: Request) -> RouteResult {
     let reader = BodyReader::new(Gate::Admin { action: STORE, srn_type: "rule" }, app.options.body);
     let body: wire::StoreRule = reader.read(&app, &principal, request).await?;
     let project = body.project_id.map(ProjectId::from);
@@ -66,19 +64,14 @@ async fn store(State(app): State<App>, Caller(principal): Caller, request: Reque
     json(StatusCode::OK, &stored)
 }
 
-async fn remove(
-    State(app): State<App>,
-    Caller(principal): Caller,
-    Id(name): Id,
-    query: Query,
-) -> RouteResult {
+async fn remove(Admitted { app, principal, query }: Admitted, Id(name): Id) -> RouteResult {
     let project = query.text(PROJECT.name).map(ProjectId::from);
     app.control.rules.remove(&principal, project.as_ref(), &name).await?;
     Ok(StatusCode::NO_CONTENT.into_response())
 }
 
 /// Runs a rule over the plans of past operations, and reports those that it would have stopped or warned about.
-async fn test(State(app): State<App>, Caller(principal): Caller, request: Request) -> RouteResult {
+async fn test(Admitted { app, principal, .. }: Admitted, request: Request) -> RouteResult {
     let body: wire::TestRule = BodyReader::open(app.options.body).read(&app, &principal, request).await?;
     let project = body.project_id.map(ProjectId::from);
     let limit = body.limit.unwrap_or(TESTED);

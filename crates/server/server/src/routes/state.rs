@@ -2,8 +2,7 @@
 
 use super::formae::{PROJECT, applied};
 use super::{BodyReader, RouteResult, detached, json};
-use crate::app::App;
-use crate::caller::Caller;
+use crate::caller::Admitted;
 use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
 use crate::openapi::{list_of, reference};
@@ -13,7 +12,7 @@ use crate::request_options;
 use crate::request_options::{SOURCE_ENVIRONMENT, SOURCE_PROJECT, TAKE_OVER};
 use crate::routing::{get, post};
 use crate::views;
-use axum::extract::{Request, State};
+use axum::extract::Request;
 use axum::http::StatusCode;
 use formwork_api as wire;
 use formwork_control as control;
@@ -94,7 +93,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
 }
 
 /// Lists the resources in the state of a project or a formation, or the one at `address`.
-async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
+async fn list(Admitted { app, principal, query }: Admitted) -> RouteResult {
     let project = query.text(PROJECT.name).map(ProjectId::from);
     let address = query.text(ADDRESS.name);
     let found = match query.text(FORMATION.name) {
@@ -132,30 +131,18 @@ pub(super) fn entry(entry: control::StateEntry) -> wire::StateEntry {
 }
 
 /// Removes resources from the state, and leaves their objects alone.
-async fn remove(
-    State(app): State<App>,
-    Caller(principal): Caller,
-    query: Query,
-    request: Request,
-) -> RouteResult {
+async fn remove(Admitted { app, principal, query }: Admitted, request: Request) -> RouteResult {
     let reader = BodyReader::in_project(Gate::ApplyForma, app.options.forma_body);
     let body: wire::StateCommand = reader.read(&app, &principal, request).await?;
     let request = remove_request(body, &query)?;
-    let control = app.control.clone();
-    applied(detached(async move { control.state.forget_resources(&principal, &request).await }).await?)
+    applied(detached(async move { app.control.state.forget_resources(&principal, &request).await }).await?)
 }
 
-async fn move_resource(
-    State(app): State<App>,
-    Caller(principal): Caller,
-    query: Query,
-    request: Request,
-) -> RouteResult {
+async fn move_resource(Admitted { app, principal, query }: Admitted, request: Request) -> RouteResult {
     let reader = BodyReader::in_project(Gate::ApplyForma, app.options.forma_body);
     let body: wire::StateMove = reader.read(&app, &principal, request).await?;
     let request = move_request(body, &query)?;
-    let control = app.control.clone();
-    applied(detached(async move { control.state.move_resource(&principal, &request).await }).await?)
+    applied(detached(async move { app.control.state.move_resource(&principal, &request).await }).await?)
 }
 
 /// Converts the body and query of a removal to the request of its use case.
@@ -194,7 +181,7 @@ pub(super) fn move_request(
     })
 }
 
-async fn outputs(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
+async fn outputs(Admitted { app, principal, query }: Admitted) -> RouteResult {
     let project = query.text(PROJECT.name).map(ProjectId::from);
     let found = app.control.state.outputs(&principal, project.as_ref()).await?;
     let view = |found: control::StackOutputs| {
@@ -212,7 +199,7 @@ async fn outputs(State(app): State<App>, Caller(principal): Caller, query: Query
 }
 
 /// Returns the plain value of one secret output.
-async fn secret_output(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
+async fn secret_output(Admitted { app, principal, query }: Admitted) -> RouteResult {
     let project = query.text(PROJECT.name).map(ProjectId::from);
     let (Some(stack), Some(name)) = (query.text(STACK.name), query.text(OUTPUT.name)) else {
         return Err(ApiFailure::validation("`stack` and `name` are required"));

@@ -2,7 +2,7 @@
 
 use super::{RouteResult, json};
 use crate::app::App;
-use crate::caller::Caller;
+use crate::caller::Admitted;
 use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
 use crate::guard::KEY_ROTATED;
@@ -70,7 +70,7 @@ async fn ready(State(app): State<App>) -> RouteResult {
     Err(ApiFailure::rejected(StatusCode::SERVICE_UNAVAILABLE, reason))
 }
 
-async fn metrics(State(app): State<App>, Caller(principal): Caller) -> RouteResult {
+async fn metrics(Admitted { app, principal, .. }: Admitted) -> RouteResult {
     // This also checks the caller's permission, so it comes first.
     let instance_metrics = app.control.monitoring.instance_metrics(&principal).await?;
     let Some(monitor) = &app.options.monitor else {

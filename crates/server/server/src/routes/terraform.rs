@@ -3,15 +3,13 @@
 
 use super::formae::{PROJECT, extracted};
 use super::{BodyReader, RouteResult, detached, json};
-use crate::app::App;
-use crate::caller::Caller;
+use crate::caller::Admitted;
 use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
 use crate::openapi::reference;
 use crate::parameter::Parameter;
-use crate::query::Query;
 use crate::routing::{get, post};
-use axum::extract::{Request, State};
+use axum::extract::Request;
 use axum::http::StatusCode;
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
@@ -53,7 +51,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
 }
 
 /// Generates a forma from the targets, resources and outputs that the client has read from a Terraform state.
-async fn extract(State(app): State<App>, Caller(principal): Caller, request: Request) -> RouteResult {
+async fn extract(Admitted { app, principal, .. }: Admitted, request: Request) -> RouteResult {
     let reader = BodyReader::in_project(Gate::ApplyForma, app.options.forma_body);
     let body: wire::TerraformExtract = reader.read(&app, &principal, request).await?;
     let target = |target: wire::TerraformTarget| FoundTarget {
@@ -79,12 +77,13 @@ async fn extract(State(app): State<App>, Caller(principal): Caller, request: Req
         objects: body.resources.into_iter().map(object).collect(),
         outputs: body.outputs,
     };
-    let control = app.control.clone();
-    extracted(detached(async move { control.extractor.extract_terraform(&principal, request).await }).await?)
+    extracted(
+        detached(async move { app.control.extractor.extract_terraform(&principal, request).await }).await?,
+    )
 }
 
 /// Exports a stack as Terraform files, in base64. They include its secrets.
-async fn export(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
+async fn export(Admitted { app, principal, query }: Admitted) -> RouteResult {
     let project = query.text(PROJECT.name).map(ProjectId::from);
     let Some(stack) = query.text(STACK.name) else {
         return Err(ApiFailure::validation("`stack` is required"));

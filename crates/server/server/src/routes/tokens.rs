@@ -1,14 +1,12 @@
 //! `/tokens`: bearer tokens. Creating one is the only answer with its plaintext (INV-9).
 
 use super::{BodyReader, Id, RouteResult, json, page};
-use crate::app::App;
-use crate::caller::Caller;
+use crate::caller::Admitted;
 use crate::credential_views::{token, warn_of_ended};
 use crate::endpoint::{Endpoint, PAGING};
 use crate::openapi::{page_of, reference};
-use crate::query::Query;
 use crate::routing::{delete, get, post};
-use axum::extract::{Request, State};
+use axum::extract::Request;
 use axum::http::StatusCode;
 use axum::response::IntoResponse;
 use formwork_api::IssueToken;
@@ -37,7 +35,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
 }
 
 /// Creates a token, and returns its plaintext this one time.
-async fn create(State(app): State<App>, Caller(principal): Caller, request: Request) -> RouteResult {
+async fn create(Admitted { app, principal, .. }: Admitted, request: Request) -> RouteResult {
     let reader = BodyReader::in_project(Gate::CreateToken, app.options.body);
     let body: IssueToken = reader.read(&app, &principal, request).await?;
     let new = NewToken {
@@ -53,7 +51,7 @@ async fn create(State(app): State<App>, Caller(principal): Caller, request: Requ
     json(StatusCode::CREATED, &shown)
 }
 
-async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
+async fn list(Admitted { app, principal, query }: Admitted) -> RouteResult {
     let slice = query.slice()?;
     let found = app.control.tokens.list(&principal, slice.limit, slice.offset).await?;
     let mut shown = Vec::with_capacity(found.items.len());
@@ -65,7 +63,7 @@ async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -
 }
 
 /// Revokes a token, and warns about the keys and tokens that stop working with it.
-async fn destroy(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> RouteResult {
+async fn destroy(Admitted { app, principal, .. }: Admitted, Id(id): Id) -> RouteResult {
     let ended = app.control.tokens.delete(&principal, &id).await?;
     Ok(warn_of_ended(StatusCode::NO_CONTENT.into_response(), &ended))
 }

@@ -2,13 +2,11 @@
 
 use super::formae::PROJECT;
 use super::{BodyReader, Id, RouteResult, detached, drift, json};
-use crate::app::App;
-use crate::caller::Caller;
+use crate::caller::Admitted;
 use crate::endpoint::Endpoint;
 use crate::openapi::{list_of, reference};
-use crate::query::Query;
 use crate::routing::post;
-use axum::extract::{Request, State};
+use axum::extract::Request;
 use axum::http::StatusCode;
 use formwork_api as wire;
 use formwork_control as control;
@@ -65,7 +63,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
 }
 
 /// Reads the live objects, refreshes the state from them, and reports the drift.
-async fn synchronize(State(app): State<App>, Caller(principal): Caller, request: Request) -> RouteResult {
+async fn synchronize(Admitted { app, principal, .. }: Admitted, request: Request) -> RouteResult {
     let reader = BodyReader::in_project(Gate::PlanForma, app.options.forma_body).or_empty();
     let body: wire::Synchronize = reader.read(&app, &principal, request).await?;
     let wanted = control::Synchronize { project_id: body.project_id.map(ProjectId::from), query: body.query };
@@ -105,11 +103,11 @@ fn unseen(unseen: control::SkippedObjects) -> wire::Unseen {
 }
 
 /// Starts the destroy of each stack whose time to live is up, and lists the command or the error for each.
-async fn check_ttl(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
+async fn check_ttl(Admitted { app, principal, query }: Admitted) -> RouteResult {
     let project = query.text(PROJECT.name).map(ProjectId::from);
-    let control = app.control.clone();
     let acted =
-        detached(async move { control.stack_policies.check_ttl(&principal, project.as_ref()).await }).await?;
+        detached(async move { app.control.stack_policies.check_ttl(&principal, project.as_ref()).await })
+            .await?;
     let view = |action: control::PolicyAction| {
         let (command_id, reason) = match action.outcome {
             Ok(operation) => (Some(operation.to_string()), None),
@@ -121,26 +119,22 @@ async fn check_ttl(State(app): State<App>, Caller(principal): Caller, query: Que
 }
 
 /// Reconciles a stack by its policy. The status is 202 if that starts an operation, and otherwise 200.
-async fn reconcile(
-    State(app): State<App>,
-    Caller(principal): Caller,
-    Id(stack): Id,
-    query: Query,
-) -> RouteResult {
+async fn reconcile(Admitted { app, principal, query }: Admitted, Id(stack): Id) -> RouteResult {
     let project = query.text(PROJECT.name).map(ProjectId::from);
-    let control = app.control.clone();
     let begun =
-        detached(async move { control.stack_policies.reconcile(&principal, project.as_ref(), &stack).await })
-            .await?;
+        detached(
+            async move { app.control.stack_policies.reconcile(&principal, project.as_ref(), &stack).await },
+        )
+        .await?;
     let status = if begun.is_some() { StatusCode::ACCEPTED } else { StatusCode::OK };
     json(status, &wire::StackReconciled { command_id: begun.map(|id| id.to_string()) })
 }
 
 /// Gives up the targets that have been unreachable for too long.
-async fn reap(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
+async fn reap(Admitted { app, principal, query }: Admitted) -> RouteResult {
     let project = query.text(PROJECT.name).map(ProjectId::from);
-    let control = app.control.clone();
-    let reaping = detached(async move { control.reaper.reap(&principal, project.as_ref()).await }).await?;
+    let reaping =
+        detached(async move { app.control.reaper.reap(&principal, project.as_ref()).await }).await?;
     let view = |report: control::ReapReport| wire::TargetsReaped {
         targets: report.targets,
         command_id: Some(report.operation.to_string()),

@@ -2,12 +2,11 @@
 
 use super::{BodyReader, Id, RouteResult, json, page};
 use crate::app::App;
-use crate::caller::Caller;
+use crate::caller::Admitted;
 use crate::credential_views::{user as shown, warn_of_ended, warn_of_kept};
 use crate::endpoint::{Endpoint, PAGING};
 use crate::openapi::{page_of, reference};
 use crate::peer::{Peer, Source};
-use crate::query::Query;
 use crate::routing::{delete, get, patch, post, put};
 use crate::{authentication, views};
 use axum::extract::{Request, State};
@@ -141,11 +140,11 @@ async fn login(State(app): State<App>, Source(source): Source, request: Request)
 }
 
 /// Returns the user of the request's credential.
-async fn me(State(app): State<App>, Caller(principal): Caller) -> RouteResult {
+async fn me(Admitted { app, principal, .. }: Admitted) -> RouteResult {
     json(StatusCode::OK, &shown(app.control.users.current(&principal).await?))
 }
 
-async fn create(State(app): State<App>, Caller(principal): Caller, request: Request) -> RouteResult {
+async fn create(Admitted { app, principal, .. }: Admitted, request: Request) -> RouteResult {
     let gate = Gate::Admin { action: "users:CreateUser", srn_type: "user" };
     let body: CreateUser = BodyReader::new(gate, app.options.body).read(&app, &principal, request).await?;
     let new = NewUser {
@@ -156,29 +155,24 @@ async fn create(State(app): State<App>, Caller(principal): Caller, request: Requ
     json(StatusCode::CREATED, &shown(app.control.users.create(&principal, new).await?))
 }
 
-async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
+async fn list(Admitted { app, principal, query }: Admitted) -> RouteResult {
     let slice = query.slice()?;
     let found = app.control.users.list(&principal, slice.limit, slice.offset).await?;
     page(found.items, found.total, slice, shown)
 }
 
-async fn show(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> RouteResult {
+async fn show(Admitted { app, principal, .. }: Admitted, Id(id): Id) -> RouteResult {
     json(StatusCode::OK, &shown(app.control.users.get(&principal, &id).await?))
 }
 
 /// Deletes a user, and warns about the keys and tokens that stop working too.
-async fn destroy(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> RouteResult {
+async fn destroy(Admitted { app, principal, .. }: Admitted, Id(id): Id) -> RouteResult {
     let ended = app.control.users.delete(&principal, &id).await?;
     Ok(warn_of_ended(StatusCode::NO_CONTENT.into_response(), &ended))
 }
 
 /// Changes a user's role, password or CI accounts. It warns about keys and tokens that outlive the old password.
-async fn update(
-    State(app): State<App>,
-    Caller(principal): Caller,
-    Id(id): Id,
-    request: Request,
-) -> RouteResult {
+async fn update(Admitted { app, principal, .. }: Admitted, Id(id): Id, request: Request) -> RouteResult {
     let gate = Gate::Admin { action: "users:UpdateUser", srn_type: "user" };
     let body: UpdateUser = BodyReader::new(gate, CREDENTIALS_BODY).read(&app, &principal, request).await?;
     let change = UserChange {
@@ -191,8 +185,7 @@ async fn update(
 }
 
 async fn change_password(
-    State(app): State<App>,
-    Caller(principal): Caller,
+    Admitted { app, principal, .. }: Admitted,
     Source(source): Source,
     request: Request,
 ) -> RouteResult {
@@ -203,11 +196,7 @@ async fn change_password(
     Ok(warn_of_kept(StatusCode::NO_CONTENT.into_response(), &kept))
 }
 
-async fn create_service_account(
-    State(app): State<App>,
-    Caller(principal): Caller,
-    request: Request,
-) -> RouteResult {
+async fn create_service_account(Admitted { app, principal, .. }: Admitted, request: Request) -> RouteResult {
     let gate = Gate::Admin { action: "users:CreateServiceAccount", srn_type: "user" };
     let body: CreateServiceAccount =
         BodyReader::new(gate, CREDENTIALS_BODY).read(&app, &principal, request).await?;
@@ -217,12 +206,7 @@ async fn create_service_account(
 }
 
 /// Replaces the policies that are attached to a user.
-async fn attach(
-    State(app): State<App>,
-    Caller(principal): Caller,
-    Id(id): Id,
-    request: Request,
-) -> RouteResult {
+async fn attach(Admitted { app, principal, .. }: Admitted, Id(id): Id, request: Request) -> RouteResult {
     let reader = BodyReader::new(Gate::AttachPolicies(id.clone()), app.options.body);
     let body: AttachPolicies = reader.read(&app, &principal, request).await?;
     app.control.users.attach_policies(&principal, &id, body.policy_ids).await?;

@@ -5,7 +5,7 @@ pub(crate) mod files;
 use super::sign_on::start_url;
 use super::{BodyReader, RouteResult, json};
 use crate::app::App;
-use crate::caller::Caller;
+use crate::caller::Admitted;
 use crate::cookies::{self, LOGIN};
 use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
@@ -64,8 +64,7 @@ async fn options(State(app): State<App>) -> RouteResult {
 
 /// Creates a code that signs a browser in as the caller, with a link if the server knows its own address.
 async fn link(
-    State(app): State<App>,
-    Caller(principal): Caller,
+    Admitted { app, principal, .. }: Admitted,
     (peer, Source(source)): (Peer, Source),
     headers: HeaderMap,
 ) -> RouteResult {

@@ -1,14 +1,13 @@
 //! `/identity-providers` and `/sign-on-rules`. No response contains a client secret.
 
 use crate::app::App;
-use crate::caller::Caller;
+use crate::caller::Admitted;
 use crate::endpoint::{Endpoint, PAGING};
 use crate::openapi::{page_of, reference};
-use crate::query::Query;
 use crate::routes::{BodyReader, Id, RouteResult, json, page};
 use crate::routing::{MethodHandler, delete, get, patch, post};
 use crate::views;
-use axum::extract::{Request, State};
+use axum::extract::Request;
 use axum::http::StatusCode;
 use axum::response::IntoResponse;
 use formwork_api as wire;
@@ -79,7 +78,7 @@ fn reader(app: &App, action: &'static str, srn_type: &'static str) -> BodyReader
     BodyReader::new(Gate::Admin { action, srn_type }, app.options.body)
 }
 
-async fn create_provider(State(app): State<App>, Caller(principal): Caller, request: Request) -> RouteResult {
+async fn create_provider(Admitted { app, principal, .. }: Admitted, request: Request) -> RouteResult {
     let reader = reader(&app, "identity-providers:CreateIdentityProvider", PROVIDER);
     let wire::CreateIdentityProvider {
         name,
@@ -96,19 +95,18 @@ async fn create_provider(State(app): State<App>, Caller(principal): Caller, requ
     json(StatusCode::CREATED, &provider(app.control.identity_providers.create(&principal, new).await?))
 }
 
-async fn list_providers(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
+async fn list_providers(Admitted { app, principal, query }: Admitted) -> RouteResult {
     let slice = query.slice()?;
     let found = app.control.identity_providers.list(&principal, slice.limit, slice.offset).await?;
     page(found.items, found.total, slice, provider)
 }
 
-async fn get_provider(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> RouteResult {
+async fn get_provider(Admitted { app, principal, .. }: Admitted, Id(id): Id) -> RouteResult {
     json(StatusCode::OK, &provider(app.control.identity_providers.get(&principal, &id).await?))
 }
 
 async fn update_provider(
-    State(app): State<App>,
-    Caller(principal): Caller,
+    Admitted { app, principal, .. }: Admitted,
     Id(id): Id,
     request: Request,
 ) -> RouteResult {
@@ -123,12 +121,12 @@ async fn update_provider(
     )
 }
 
-async fn delete_provider(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> RouteResult {
+async fn delete_provider(Admitted { app, principal, .. }: Admitted, Id(id): Id) -> RouteResult {
     app.control.identity_providers.delete(&principal, &id).await?;
     Ok(StatusCode::NO_CONTENT.into_response())
 }
 
-async fn create_rule(State(app): State<App>, Caller(principal): Caller, request: Request) -> RouteResult {
+async fn create_rule(Admitted { app, principal, .. }: Admitted, request: Request) -> RouteResult {
     let wire::CreateSignOnRule { name, provider_id, conditions, role, policy_ids, project_id } =
         reader(&app, "sign-on-rules:CreateSignOnRule", RULE).read(&app, &principal, request).await?;
     // A new rule's settings have the form of an update, so one conversion serves both.
@@ -143,27 +141,22 @@ async fn create_rule(State(app): State<App>, Caller(principal): Caller, request:
     json(StatusCode::CREATED, &rule(app.control.sign_on_rules.create(&principal, new).await?))
 }
 
-async fn list_rules(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
+async fn list_rules(Admitted { app, principal, query }: Admitted) -> RouteResult {
     let slice = query.slice()?;
     let found = app.control.sign_on_rules.list(&principal, slice.limit, slice.offset).await?;
     page(found.items, found.total, slice, rule)
 }
 
-async fn get_rule(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> RouteResult {
+async fn get_rule(Admitted { app, principal, .. }: Admitted, Id(id): Id) -> RouteResult {
     json(StatusCode::OK, &rule(app.control.sign_on_rules.get(&principal, &id).await?))
 }
 
-async fn update_rule(
-    State(app): State<App>,
-    Caller(principal): Caller,
-    Id(id): Id,
-    request: Request,
-) -> RouteResult {
+async fn update_rule(Admitted { app, principal, .. }: Admitted, Id(id): Id, request: Request) -> RouteResult {
     let body = reader(&app, "sign-on-rules:UpdateSignOnRule", RULE).read(&app, &principal, request).await?;
     json(StatusCode::OK, &rule(app.control.sign_on_rules.update(&principal, &id, rule_change(body)).await?))
 }
 
-async fn delete_rule(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> RouteResult {
+async fn delete_rule(Admitted { app, principal, .. }: Admitted, Id(id): Id) -> RouteResult {
     app.control.sign_on_rules.delete(&principal, &id).await?;
     Ok(StatusCode::NO_CONTENT.into_response())
 }
