@@ -1,15 +1,14 @@
 //! Reads the header in which a client reports where its request comes from: the host, the commit, the file and so on.
 
 use crate::query::Query;
-use axum::http::{HeaderMap, Uri};
+use axum::http::HeaderMap;
 use formwork_api::{MAX_SOURCE_TEXT, SOURCE_HEADER};
 use formwork_control::{ClientReport, PullRequest};
 
 /// The report in a request's headers. A malformed one counts as none, since no permission depends on it.
 pub(crate) fn read(headers: &HeaderMap) -> Option<ClientReport> {
     // The header has the syntax of a query string.
-    let uri: Uri = format!("/?{}", headers.get(SOURCE_HEADER)?.to_str().ok()?).parse().ok()?;
-    let values = Query::parse_any(&uri).ok()?;
+    let values = Query::from_header(headers, SOURCE_HEADER)?;
     let text =
         |name: &str| values.text(name).map(|text| text.chars().take(MAX_SOURCE_TEXT).collect::<String>());
     let commit = |name: &str| {

@@ -1,7 +1,7 @@
 //! Reads the versions of providers that a request's lock file names.
 
 use crate::query::Query;
-use axum::http::{HeaderMap, Uri};
+use axum::http::HeaderMap;
 use formwork_api::PROVIDERS_HEADER;
 use formwork_control::ProviderVersions;
 
@@ -10,12 +10,8 @@ const LONGEST_VERSION: usize = 128;
 
 /// The versions in a request's headers. They appear in messages, so a text that cannot be a version is left out.
 pub(crate) fn read(headers: &HeaderMap) -> ProviderVersions {
-    let parsed = || {
-        let uri: Uri = format!("/?{}", headers.get(PROVIDERS_HEADER)?.to_str().ok()?).parse().ok()?;
-        Query::parse_any(&uri).ok()
-    };
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b".-+".contains(&byte);
-    let mut versions = parsed().map_or_default(Query::into_values);
+    let mut versions = Query::from_header(headers, PROVIDERS_HEADER).map_or_default(Query::into_values);
     versions
         .retain(|_, version| (1..=LONGEST_VERSION).contains(&version.len()) && version.bytes().all(is_plain));
     versions

@@ -2,10 +2,10 @@
 
 use crate::failure::ApiFailure;
 use axum::extract::FromRequestParts;
-use axum::http::Uri;
 use axum::http::request::Parts;
+use axum::http::{HeaderMap, Uri};
 use formwork_api::{DEFAULT_PROJECT, Page, Time};
-use formwork_core_model::Timestamp;
+use formwork_core_model::{ProjectId, Timestamp};
 use std::collections::BTreeMap;
 use std::str::FromStr;
 use std::sync::Arc;
@@ -34,6 +34,12 @@ impl Query {
     /// Reads a query that may have any names.
     pub(crate) fn parse_any(uri: &Uri) -> Result<Self, ApiFailure> {
         Self::read(uri, |_| true)
+    }
+
+    /// Parses a header whose value has the form of a query. `None` if it is absent or malformed.
+    pub(crate) fn from_header(headers: &HeaderMap, name: &str) -> Option<Self> {
+        let uri: Uri = format!("/?{}", headers.get(name)?.to_str().ok()?).parse().ok()?;
+        Self::parse_any(&uri).ok()
     }
 
     /// Parses a query, and rejects unknown names, repeated names and U+0000.
@@ -83,6 +89,11 @@ impl Query {
     /// A text; an empty one counts as absent.
     pub(crate) fn text(&self, name: &str) -> Option<&str> {
         self.values.get(name).map(String::as_str).filter(|text| !text.is_empty())
+    }
+
+    /// The project that `project_id` names.
+    pub(crate) fn project(&self) -> Option<ProjectId> {
+        self.text("project_id").map(ProjectId::from)
     }
 
     /// A value that may be empty.

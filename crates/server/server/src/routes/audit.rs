@@ -13,7 +13,7 @@ use crate::views;
 use axum::http::StatusCode;
 use formwork_api as wire;
 use formwork_control::{AuditEntry, AuditEvent, AuditFilter, AuditKind};
-use formwork_core_model::{Json, ProjectId};
+use formwork_core_model::Json;
 use serde_json::json;
 
 const PROJECT: Parameter = Parameter::string("project_id", "Only those of this project.");
@@ -76,15 +76,16 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
 /// `GET /audit`: a page of entries, newest first.
 async fn list(Admitted { app, principal, query }: Admitted) -> RouteResult {
     let slice = query.slice()?;
-    let project = query.text(PROJECT.name).map(ProjectId::from);
-    let found =
-        app.control.audit_log.entries(&principal, project.as_ref(), slice.limit, slice.offset).await?;
+    let found = app
+        .control
+        .audit_log
+        .entries(&principal, query.project().as_ref(), slice.limit, slice.offset)
+        .await?;
     page(found.items, found.total, slice, views::audit_entry)
 }
 
 /// `GET /audit/events`: filtered entries, each with its kind and its caller's name.
 async fn events(Admitted { app, principal, query }: Admitted) -> RouteResult {
-    let project = query.text(PROJECT.name).map(ProjectId::from);
     let filter = AuditFilter {
         caller: query.text(CALLER.name).map(str::to_owned),
         kind: query.text(KIND.name).map(kind_named).transpose()?,
@@ -96,7 +97,7 @@ async fn events(Admitted { app, principal, query }: Admitted) -> RouteResult {
         before: query.number(BEFORE.name)?,
     };
     let limit = query.slice()?.limit;
-    let found = app.control.audit_log.events(&principal, project.as_ref(), &filter, limit).await?;
+    let found = app.control.audit_log.events(&principal, query.project().as_ref(), &filter, limit).await?;
     let mut view = wire::AuditEvents::default();
     view.data = found.items.into_iter().map(event_view).collect();
     view.next = found.next;
@@ -123,7 +124,7 @@ fn event_view(event: AuditEvent) -> wire::AuditEvent {
 async fn search(Admitted { app, principal, query }: Admitted) -> RouteResult {
     let slice = query.slice()?;
     let log = &app.control.audit_log;
-    let project = query.text(PROJECT.name).map(ProjectId::from);
+    let project = query.project();
     let mut found = Vec::new();
     let mut total = 0;
     let mut truncated = false;

@@ -87,10 +87,8 @@ async fn list(Admitted { app, principal, query }: Admitted) -> RouteResult {
         }
         return statuses(&app, &principal, &[command], false).await;
     }
-    let asked = CommandQuery {
-        project_id: query.text(PROJECT.name).map(ProjectId::from),
-        query: query.text(QUERY.name).map(str::to_owned),
-    };
+    let asked =
+        CommandQuery { project_id: query.project(), query: query.text(QUERY.name).map(str::to_owned) };
     let most = match query.number(MAX_RESULTS.name)?.unwrap_or(DEFAULT_RESULTS) {
         0 => MOST,
         most if most <= MOST => most,

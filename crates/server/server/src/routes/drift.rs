@@ -70,8 +70,7 @@ async fn show(Admitted { app, principal, .. }: Admitted, Id(id): Id) -> RouteRes
 }
 
 async fn show_stack(Admitted { app, principal, query }: Admitted, Id(stack): Id) -> RouteResult {
-    let project = query.text(PROJECT.name).map(ProjectId::from);
-    let drift = app.control.drift_reports.stack(&principal, project.as_ref(), &stack).await?;
+    let drift = app.control.drift_reports.stack(&principal, query.project().as_ref(), &stack).await?;
     json(StatusCode::OK, &stack_view(drift))
 }
 
@@ -94,8 +93,7 @@ async fn show_declared(
 }
 
 async fn show_project(Admitted { app, principal, query }: Admitted) -> RouteResult {
-    let project = query.text(PROJECT.name).map(ProjectId::from);
-    let drift = app.control.drift_reports.project(&principal, project.as_ref()).await?;
+    let drift = app.control.drift_reports.project(&principal, query.project().as_ref()).await?;
     let is_unread = drift.stacks.iter().any(control::StackDrift::is_incomplete);
     let is_incomplete = is_unread || !drift.busy.is_empty();
     // A stack that could not be read completely counts as drifted. A busy one only makes the report incomplete.

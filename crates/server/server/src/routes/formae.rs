@@ -601,8 +601,5 @@ fn document(command_id: Option<String>, planned: control::PlannedForma, plan_fil
 
 /// Reads the project and the search text of an inventory query.
 pub(super) fn asked(query: &Query) -> control::InventoryQuery {
-    control::InventoryQuery {
-        project_id: query.text(PROJECT.name).map(ProjectId::from),
-        query: query.text(QUERY.name).map(str::to_owned),
-    }
+    control::InventoryQuery { project_id: query.project(), query: query.text(QUERY.name).map(str::to_owned) }
 }

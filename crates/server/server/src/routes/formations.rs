@@ -22,7 +22,7 @@ use formwork_api::{
     ValidateFormation,
 };
 use formwork_control::{Decisions, Deploy, Gate, Principal, RequestOptions};
-use formwork_core_model::{ErrorCode, OperationStatus, ProjectId, StackId};
+use formwork_core_model::{ErrorCode, OperationStatus, StackId};
 
 pub(super) const WAIT: Parameter =
     Parameter::boolean("wait", "Whether to respond only when the operation has ended; true by default.");
@@ -329,7 +329,7 @@ fn decisions(query: &Query) -> Result<Decisions, ApiFailure> {
 /// Lists formations, or finds the one with a given name.
 async fn list(Admitted { app, principal, query }: Admitted) -> RouteResult {
     let slice = query.slice()?;
-    let project = query.text(PROJECT.name).map(ProjectId::from);
+    let project = query.project();
     if let Some(name) = query.text(NAME.name) {
         let found = app.control.formation_views.find(&principal, project.as_ref(), name).await?;
         let total = usize::from(found.is_some());

@@ -81,7 +81,7 @@ async fn plan(Admitted { app, principal, .. }: Admitted, Id(id): Id) -> RouteRes
 async fn blame(Admitted { app, principal, query }: Admitted) -> RouteResult {
     let address = query.text(ADDRESS.name).ok_or_else(|| ApiFailure::validation("`address` is required"))?;
     let asked = control::BlameQuery {
-        project_id: query.text(PROJECT.name).map(ProjectId::from),
+        project_id: query.project(),
         address: address.to_owned(),
         live: query.flag(LIVE.name, false)?,
     };

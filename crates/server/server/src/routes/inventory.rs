@@ -207,7 +207,7 @@ async fn summary(Admitted { app, principal, query }: Admitted) -> RouteResult {
 }
 
 async fn resource(Admitted { app, principal, query }: Admitted, Id(id): Id) -> RouteResult {
-    let found = app.control.inventory.resource(&principal, asked(&query).project_id, &id).await?;
+    let found = app.control.inventory.resource(&principal, query.project(), &id).await?;
     json(StatusCode::OK, &resource_view(found))
 }
 
@@ -229,7 +229,7 @@ fn resource_view(resource: control::InventoryResource) -> wire::ListedResource {
 }
 
 async fn stats(Admitted { app, principal, query }: Admitted) -> RouteResult {
-    let stats = app.control.inventory.stats(&principal, asked(&query).project_id).await?;
+    let stats = app.control.inventory.stats(&principal, query.project()).await?;
     let view = wire::Stats {
         stacks: stats.stacks,
         managed_resources: by_name(&stats.managed),
@@ -243,9 +243,7 @@ async fn stats(Admitted { app, principal, query }: Admitted) -> RouteResult {
 /// Lists each version of a provider with the stacks that use it.
 async fn provider_uses(Admitted { app, principal, query }: Admitted) -> RouteResult {
     let mut views = Vec::new();
-    for (plugin, versions) in
-        app.control.inventory.provider_uses(&principal, asked(&query).project_id).await?
-    {
+    for (plugin, versions) in app.control.inventory.provider_uses(&principal, query.project()).await? {
         for (version, stacks) in versions {
             let mut view = wire::ProviderUse::default();
             view.plugin.clone_from(&plugin);

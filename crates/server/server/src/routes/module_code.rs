@@ -13,7 +13,7 @@ use crate::routing::{get, put};
 use axum::extract::Request;
 use axum::http::StatusCode;
 use formwork_control::{Principal, Upload};
-use formwork_core_model::{ProjectId, Secret};
+use formwork_core_model::Secret;
 
 const PATH: &str = "/module-code/{checksum}";
 const SEND: &str = "targets:SendCode";
@@ -54,9 +54,8 @@ async fn offer(
     checksum: &str,
     query: &Query,
 ) -> Result<Option<Upload>, ApiFailure> {
-    let project = query.text(PROJECT.name).map(ProjectId::from);
     let target = query.text(TARGET.name).unwrap_or_default();
-    Ok(app.control.sent_code.offer(caller, project.as_ref(), checksum, target).await?)
+    Ok(app.control.sent_code.offer(caller, query.project().as_ref(), checksum, target).await?)
 }
 
 async fn ask(Admitted { app, principal, query }: Admitted, Id(checksum): Id) -> RouteResult {

@@ -11,7 +11,6 @@ use crate::routing::get;
 use axum::http::StatusCode;
 use formwork_api as wire;
 use formwork_control as control;
-use formwork_core_model::ProjectId;
 
 /// The parameters of the list of stacks. Without any, it has all stacks.
 const OF_STACKS: [Parameter; 7] = [
@@ -80,7 +79,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
 async fn stacks(Admitted { app, principal, query }: Admitted) -> RouteResult {
     let text = |parameter| query.text(parameter).map(str::to_owned);
     let filter = control::StackFilter {
-        project_id: query.text(PROJECT.name).map(ProjectId::from),
+        project_id: query.project(),
         stack: text("stack"),
         search: text("search"),
         environment: text("environment"),
@@ -147,7 +146,7 @@ fn stack(stack: control::StackSummary) -> wire::StackOverview {
 async fn resources(Admitted { app, principal, query }: Admitted) -> RouteResult {
     let slice = query.slice()?;
     let filter = control::ResourceFilter {
-        project_id: query.text(PROJECT.name).map(ProjectId::from),
+        project_id: query.project(),
         search: query.text(SEARCH.name).map(str::to_owned),
         stack: query.text(STACK.name).map(str::to_owned),
         type_name: query.text(TYPE.name).map(str::to_owned),
@@ -165,7 +164,7 @@ async fn resources(Admitted { app, principal, query }: Admitted) -> RouteResult 
 
 /// Returns the graph of references in a stack's state.
 async fn graph(Admitted { app, principal, query }: Admitted, Id(stack): Id) -> RouteResult {
-    let project = query.text(PROJECT.name).map(ProjectId::from);
+    let project = query.project();
     let asked = control::GraphQuery {
         project_id: project.as_ref(),
         stack: &stack,

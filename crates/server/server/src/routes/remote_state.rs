@@ -9,7 +9,7 @@ use crate::guard::REMOTE_STATE_PATH;
 use crate::parameter::Parameter;
 use crate::routing::get;
 use axum::http::StatusCode;
-use formwork_core_model::{Json, ProjectId};
+use formwork_core_model::Json;
 
 const STACK: Parameter = Parameter::string("stack", "The stack's label. Required.");
 
@@ -29,9 +29,8 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
 }
 
 async fn outputs(Admitted { app, principal, query }: Admitted) -> RouteResult {
-    let project = query.text(PROJECT.name).map(ProjectId::from);
     let stack = query.text(STACK.name).ok_or_else(|| ApiFailure::validation("`stack` is required"))?;
-    let found = app.control.state.readable_outputs(&principal, project.as_ref(), stack).await?;
+    let found = app.control.state.readable_outputs(&principal, query.project().as_ref(), stack).await?;
     let public = found.public.iter().map(|(name, value)| (name.as_str(), output(value, false)));
     let secret = found.secret.iter().map(|(name, value)| (name.as_str(), output(value.expose(), true)));
     let state = serde_json::json!({

@@ -211,7 +211,7 @@ async fn list(Admitted { app, principal, query }: Admitted) -> RouteResult {
                 )
             },
         )?;
-    let project = query.text(PROJECT.name).map(ProjectId::from);
+    let project = query.project();
     let slice = query.slice()?;
     let filter = control::ReviewFilter {
         status,
@@ -277,7 +277,7 @@ async fn apply(Admitted { app, principal, query }: Admitted, Id(id): Id, request
 
 /// Lists the stacks that require approval.
 async fn required(Admitted { app, principal, query }: Admitted) -> RouteResult {
-    let project = query.text(PROJECT.name).map(ProjectId::from);
+    let project = query.project();
     let view = |(stack, requirement): (String, Requirement)| {
         let mut view = wire::ApprovalRequirement::default();
         view.stack = stack;

@@ -47,8 +47,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
 }
 
 async fn list(Admitted { app, principal, query }: Admitted) -> RouteResult {
-    let project = query.text(PROJECT.name).map(ProjectId::from);
-    let found = app.control.rules.list(&principal, project.as_ref()).await?;
+    let found = app.control.rules.list(&principal, query.project().as_ref()).await?;
     json(StatusCode::OK, &found.into_iter().map(|(name, rule)| view(name, rule)).collect::<Vec<_>>())
 }
 
@@ -65,8 +64,7 @@ async fn store(Admitted { app, principal, .. }: Admitted, request: Request) -> R
 }
 
 async fn remove(Admitted { app, principal, query }: Admitted, Id(name): Id) -> RouteResult {
-    let project = query.text(PROJECT.name).map(ProjectId::from);
-    app.control.rules.remove(&principal, project.as_ref(), &name).await?;
+    app.control.rules.remove(&principal, query.project().as_ref(), &name).await?;
     Ok(StatusCode::NO_CONTENT.into_response())
 }
 

@@ -94,14 +94,13 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
 
 /// Lists the resources in the state of a project or a formation, or the one at `address`.
 async fn list(Admitted { app, principal, query }: Admitted) -> RouteResult {
-    let project = query.text(PROJECT.name).map(ProjectId::from);
     let address = query.text(ADDRESS.name);
     let found = match query.text(FORMATION.name) {
         Some(id) => app.control.inventory.formation_state(&principal, &id.into(), address).await?,
         None => {
             app.control
                 .state
-                .entries(&principal, project.as_ref(), query.text(ONLY_STACK.name), address)
+                .entries(&principal, query.project().as_ref(), query.text(ONLY_STACK.name), address)
                 .await?
         }
     };
@@ -182,8 +181,7 @@ pub(super) fn move_request(
 }
 
 async fn outputs(Admitted { app, principal, query }: Admitted) -> RouteResult {
-    let project = query.text(PROJECT.name).map(ProjectId::from);
-    let found = app.control.state.outputs(&principal, project.as_ref()).await?;
+    let found = app.control.state.outputs(&principal, query.project().as_ref()).await?;
     let view = |found: control::StackOutputs| {
         let mut view = wire::StackOutputs::default();
         view.stack = found.stack;
@@ -200,11 +198,10 @@ async fn outputs(Admitted { app, principal, query }: Admitted) -> RouteResult {
 
 /// Returns the plain value of one secret output.
 async fn secret_output(Admitted { app, principal, query }: Admitted) -> RouteResult {
-    let project = query.text(PROJECT.name).map(ProjectId::from);
     let (Some(stack), Some(name)) = (query.text(STACK.name), query.text(OUTPUT.name)) else {
         return Err(ApiFailure::validation("`stack` and `name` are required"));
     };
-    let value = app.control.state.secret_output(&principal, project.as_ref(), stack, name).await?;
+    let value = app.control.state.secret_output(&principal, query.project().as_ref(), stack, name).await?;
     let mut view = wire::StackOutputs::default();
     stack.clone_into(&mut view.stack);
     view.outputs.insert(name.to_owned(), value.into_exposed());

@@ -15,7 +15,6 @@ use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use formwork_api as wire;
 use formwork_control::{ExtractTerraform, Gate, TerraformObject};
-use formwork_core_model::ProjectId;
 use formwork_forma_model::export::{ExportedFile, FileCopy};
 use formwork_forma_model::extract::{FoundTarget, Observed, TerraformInstance};
 
@@ -84,7 +83,7 @@ async fn extract(Admitted { app, principal, .. }: Admitted, request: Request) ->
 
 /// Exports a stack as Terraform files, in base64. They include its secrets.
 async fn export(Admitted { app, principal, query }: Admitted) -> RouteResult {
-    let project = query.text(PROJECT.name).map(ProjectId::from);
+    let project = query.project();
     let Some(stack) = query.text(STACK.name) else {
         return Err(ApiFailure::validation("`stack` is required"));
     };

@@ -104,7 +104,7 @@ fn unseen(unseen: control::SkippedObjects) -> wire::Unseen {
 
 /// Starts the destroy of each stack whose time to live is up, and lists the command or the error for each.
 async fn check_ttl(Admitted { app, principal, query }: Admitted) -> RouteResult {
-    let project = query.text(PROJECT.name).map(ProjectId::from);
+    let project = query.project();
     let acted =
         detached(async move { app.control.stack_policies.check_ttl(&principal, project.as_ref()).await })
             .await?;
@@ -120,7 +120,7 @@ async fn check_ttl(Admitted { app, principal, query }: Admitted) -> RouteResult 
 
 /// Reconciles a stack by its policy. The status is 202 if that starts an operation, and otherwise 200.
 async fn reconcile(Admitted { app, principal, query }: Admitted, Id(stack): Id) -> RouteResult {
-    let project = query.text(PROJECT.name).map(ProjectId::from);
+    let project = query.project();
     let begun =
         detached(
             async move { app.control.stack_policies.reconcile(&principal, project.as_ref(), &stack).await },
@@ -132,7 +132,7 @@ async fn reconcile(Admitted { app, principal, query }: Admitted, Id(stack): Id) 
 
 /// Gives up the targets that have been unreachable for too long.
 async fn reap(Admitted { app, principal, query }: Admitted) -> RouteResult {
-    let project = query.text(PROJECT.name).map(ProjectId::from);
+    let project = query.project();
     let reaping =
         detached(async move { app.control.reaper.reap(&principal, project.as_ref()).await }).await?;
     let view = |report: control::ReapReport| wire::TargetsReaped {
