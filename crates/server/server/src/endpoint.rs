@@ -3,9 +3,12 @@
 use crate::app::App;
 use crate::parameter::Parameter;
 use crate::routing::MethodHandler;
+use crate::schema;
 use axum::http::Method;
 use axum::routing::MethodRouter;
 use formwork_core_model::Json;
+use serde_json::Map;
+use utoipa::ToSchema;
 
 /// One route: what the router serves and what the OpenAPI document says of it.
 #[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
@@ -36,6 +39,8 @@ pub(crate) struct Endpoint {
     pub(crate) success: Vec<(u16, Option<Json>)>,
     /// Statuses of errors.
     pub(crate) errors: Vec<u16>,
+    /// Each adds the schemas of a type that the route takes or returns to the OpenAPI description.
+    pub(crate) wire_types: Vec<fn(&mut Map<String, Json>)>,
     pub(crate) pace: Pace,
     pub(crate) handler: MethodRouter<App>,
 }
@@ -99,6 +104,7 @@ impl Endpoint {
             form: None,
             success: Vec::new(),
             errors: Vec::new(),
+            wire_types: Vec::new(),
             pace: Pace::Prompt,
             handler: handler.router,
         }
@@ -168,6 +174,35 @@ impl Endpoint {
     pub(crate) fn answers(mut self, status: u16, schema: Json) -> Self {
         self.success.push((status, Some(schema)));
         self
+    }
+
+    /// The body is a `T`.
+    pub(crate) fn takes<T: ToSchema>(mut self) -> Self {
+        self.wire_types.push(schema::add::<T>);
+        self.body(schema::reference(&T::name()))
+    }
+
+    /// The body is a `T`, or is left out.
+    pub(crate) fn may_take<T: ToSchema>(self) -> Self {
+        Self { body_optional: true, ..self.takes::<T>() }
+    }
+
+    /// A response with this status is a `T`.
+    pub(crate) fn returns<T: ToSchema>(mut self, status: u16) -> Self {
+        self.wire_types.push(schema::add::<T>);
+        self.answers(status, schema::reference(&T::name()))
+    }
+
+    /// The response is an array of `T`.
+    pub(crate) fn returns_list<T: ToSchema>(mut self) -> Self {
+        self.wire_types.push(schema::add::<T>);
+        self.answers(200, schema::list_of(&T::name()))
+    }
+
+    /// The response is a page of `T`, which the query selects.
+    pub(crate) fn returns_page<T: ToSchema>(mut self) -> Self {
+        self.wire_types.push(schema::add::<T>);
+        self.query(PAGING).answers(200, schema::page_of(&T::name()))
     }
 
     /// Documents the success status 204, which has no body.

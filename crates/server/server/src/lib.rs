@@ -53,6 +53,7 @@ mod request_options;
 mod router;
 mod routes;
 mod routing;
+mod schema;
 mod serve;
 mod shutdown;
 mod site;

@@ -2,12 +2,12 @@
 
 use crate::endpoint::Endpoint;
 use crate::parameter::Parameter;
+use crate::schema::{add, reference};
 use formwork_api as wire;
 use formwork_core_model::Json;
 use formwork_platform::{RestRoute, UpdateMode, openapi_schemas, rest_routes};
 use serde_json::{Map, json};
-use utoipa::openapi::{RefOr, Schema};
-use utoipa::{PartialSchema, ToSchema};
+use utoipa::ToSchema;
 
 /// Builds the document of a table of routes. `own` has the server's routes without those of extensions.
 pub(crate) fn document_of(table: &[Endpoint], own: &[Endpoint]) -> Json {
@@ -144,36 +144,6 @@ fn reason(status: u16) -> &'static str {
     status.and_then(|status| status.canonical_reason()).unwrap_or("Other")
 }
 
-/// A reference to a schema by name.
-pub(crate) fn reference(name: &str) -> Json {
-    json!({ "$ref": format!("#/components/schemas/{name}") })
-}
-
-/// The schema of a plain array, without paging, whose items have the schema of this name.
-pub(crate) fn list_of(item: &str) -> Json {
-    json!({ "type": "array", "items": reference(item) })
-}
-
-/// The schema of a page of a list, whose items have the schema of this name.
-pub(crate) fn page_of(item: &str) -> Json {
-    page_of_schema(&reference(item))
-}
-
-/// The schema of a page of a list, whose items have this schema.
-pub(crate) fn page_of_schema(item: &Json) -> Json {
-    let count = || json!({ "type": "integer", "minimum": 0 });
-    json!({
-        "type": "object",
-        "required": ["data", "total", "limit", "offset"],
-        "properties": {
-            "data": { "type": "array", "items": item },
-            "total": count(),
-            "limit": count(),
-            "offset": count(),
-        },
-    })
-}
-
 /// The name of a schema of a platform type: `AiProviderCreate`.
 pub(crate) fn type_schema(type_name: &str, suffix: &str) -> String {
     let mut name = String::new();
@@ -186,135 +156,29 @@ pub(crate) fn type_schema(type_name: &str, suffix: &str) -> String {
     name
 }
 
-/// Adds the schemas of tokens, users, logins and the audit log.
-fn add_access(all: &mut Map<String, Json>) {
-    add::<wire::CreateToken>(all);
-    add::<wire::Token>(all);
-    add::<wire::NewToken>(all);
-    add::<wire::User>(all);
-    add::<wire::Credentials>(all);
-    add::<wire::Login>(all);
-    add::<wire::CreateUser>(all);
-    add::<wire::AttachPolicies>(all);
-    add::<wire::UpdateUser>(all);
-    add::<wire::ChangePassword>(all);
-    add::<wire::CreateServiceAccount>(all);
-    add::<wire::LoginEntry>(all);
-    add::<wire::Identity>(all);
-    add::<wire::AuditEntry>(all);
-    add::<wire::AuditEvents>(all);
-}
-
-/// Adds the schemas of history, overviews, reviews and rules.
-fn add_history(all: &mut Map<String, Json>) {
-    add::<wire::Provenance>(all);
-    add::<wire::Blame>(all);
-    add::<wire::Overview>(all);
-    add::<wire::ResourceOverview>(all);
-    add::<wire::StateGraph>(all);
-    add::<wire::Rollback>(all);
-    add::<wire::Rotation>(all);
-    add::<wire::SubmitReview>(all);
-    add::<wire::Review>(all);
-    add::<wire::SupersededReviews>(all);
-    add::<wire::DecideReview>(all);
-    add::<wire::StoreRule>(all);
-    add::<wire::Rule>(all);
-    add::<wire::TestRule>(all);
-    add::<wire::RuleTest>(all);
-    add::<wire::ApprovalRequirement>(all);
-}
-
-/// Adds the schemas of identity providers, OAuth and the console's sign-in.
-fn add_sign_on(all: &mut Map<String, Json>) {
-    add::<wire::IdentityProvider>(all);
-    add::<wire::CreateIdentityProvider>(all);
-    add::<wire::UpdateIdentityProvider>(all);
-    add::<wire::SignOnRule>(all);
-    add::<wire::CreateSignOnRule>(all);
-    add::<wire::UpdateSignOnRule>(all);
-    add::<wire::DeviceAuthorization>(all);
-    add::<wire::TokenRequest>(all);
-    add::<wire::IssuedLogin>(all);
-    add::<wire::OAuthError>(all);
-    add::<wire::ConsoleOptions>(all);
-    add::<wire::ConsoleLogin>(all);
-    add::<wire::ConsoleLink>(all);
-}
-
 /// All component schemas, sorted by name. `own` has the server's own routes, whose bodies accept no other fields.
 fn schemas(own: &[Endpoint]) -> Map<String, Json> {
     let mut all = Map::new();
+    for add_schemas in own.iter().flat_map(|endpoint| &endpoint.wire_types) {
+        add_schemas(&mut all);
+    }
+    // The types that no endpoint names as a Rust type.
+    add::<wire::IdentityProvider>(&mut all);
+    add::<wire::CreateIdentityProvider>(&mut all);
+    add::<wire::UpdateIdentityProvider>(&mut all);
+    add::<wire::SignOnRule>(&mut all);
+    add::<wire::CreateSignOnRule>(&mut all);
+    add::<wire::UpdateSignOnRule>(&mut all);
+    add::<wire::OAuthError>(&mut all);
     add::<wire::ErrorBody>(&mut all);
-    add::<wire::RequestProgress>(&mut all);
-    add::<wire::ValidateFormation>(&mut all);
-    add::<wire::Validation>(&mut all);
-    add::<wire::GraphFormation>(&mut all);
-    add::<wire::Graph>(&mut all);
-    add::<wire::PlanFormation>(&mut all);
-    add::<wire::PlanResult>(&mut all);
-    add::<wire::SavedPlan>(&mut all);
-    add::<wire::ApplyPlan>(&mut all);
-    add::<wire::CreateFormation>(&mut all);
-    add::<wire::UpdateFormation>(&mut all);
-    add::<wire::Formation>(&mut all);
-    add::<wire::ProjectDrift>(&mut all);
-    add::<wire::FormationDrift>(&mut all);
-    add::<wire::StackDrift>(&mut all);
-    add::<wire::Synchronize>(&mut all);
-    add::<wire::Synchronized>(&mut all);
-    add::<wire::StackResourceDrift>(&mut all);
-    add::<wire::Unseen>(&mut all);
-    add::<wire::PolicyActed>(&mut all);
-    add::<wire::TargetsReaped>(&mut all);
-    add::<wire::Stats>(&mut all);
-    add::<wire::ProviderUse>(&mut all);
-    add::<wire::InstalledPlugin>(&mut all);
-    add::<wire::PluginSchema>(&mut all);
-    add::<wire::StackReconciled>(&mut all);
-    add::<wire::FormaCommand>(&mut all);
-    add::<wire::FormaAnswer>(&mut all);
     add::<wire::FormaResource>(&mut all);
-    add::<wire::ListedResource>(&mut all);
     add::<wire::FormaStack>(&mut all);
-    add::<wire::StackOutputs>(&mut all);
-    add::<wire::StateCommand>(&mut all);
-    add::<wire::StateMove>(&mut all);
-    add::<wire::TerraformExport>(&mut all);
-    add::<wire::TerraformExtract>(&mut all);
-    add::<wire::StateEntry>(&mut all);
     add::<wire::FormaTarget>(&mut all);
-    add::<wire::Discover>(&mut all);
-    add::<wire::DiscoverAnswer>(&mut all);
     add::<wire::ExtractedForma>(&mut all);
-    add::<wire::ExtractAnswer>(&mut all);
-    add::<wire::FoundResource>(&mut all);
-    add::<wire::LeftOut>(&mut all);
     add::<wire::FormaGenerator>(&mut all);
     add::<wire::FormaPolicy>(&mut all);
-    add::<wire::GraphForma>(&mut all);
-    add::<wire::CheckDrift>(&mut all);
-    add::<wire::LookupRequest>(&mut all);
-    add::<wire::LookupAnswer>(&mut all);
-    add::<wire::CommandStatuses>(&mut all);
-    add::<wire::CancelCommands>(&mut all);
-    add::<wire::CanceledCommands>(&mut all);
-    add::<wire::FormationRevision>(&mut all);
-    add::<wire::SecretOutputPurge>(&mut all);
-    add::<wire::DeleteResult>(&mut all);
-    add::<wire::OperationAccepted>(&mut all);
-    add::<wire::FormationOperation>(&mut all);
-    add::<wire::Operation>(&mut all);
-    add::<wire::CancelOperation>(&mut all);
-    add::<wire::EventPage>(&mut all);
     add::<wire::WaitingFor>(&mut all);
     add::<wire::OperationEnd>(&mut all);
-    add::<wire::CreateProject>(&mut all);
-    add::<wire::UpdateProject>(&mut all);
-    add::<wire::Project>(&mut all);
-    add_access(&mut all);
-    add_sign_on(&mut all);
-    add_history(&mut all);
     // Last, because adding a type adds the schemas that it refers to again.
     extend_plans(&mut all);
     extend::<wire::UserDetails>(&mut all, "User");
@@ -398,21 +262,5 @@ fn close_bodies(all: &mut Map<String, Json>, own: &[Endpoint]) {
         if let Some(schema) = schema.filter(|schema| schema.contains_key("properties")) {
             schema.entry("additionalProperties").or_insert(Json::Bool(false));
         }
-    }
-}
-
-/// Adds a type's schema and those that it refers to.
-fn add<T: ToSchema + PartialSchema>(all: &mut Map<String, Json>) {
-    let mut referred = Vec::new();
-    T::schemas(&mut referred);
-    referred.push((T::name().into_owned(), T::schema()));
-    insert_schemas(all, referred);
-}
-
-/// Adds schemas by name. It is not generic, so that it is compiled once and not for every type.
-fn insert_schemas(all: &mut Map<String, Json>, schemas: Vec<(String, RefOr<Schema>)>) {
-    for (name, schema) in schemas {
-        // A schema has string keys only and always serialises.
-        all.insert(name, serde_json::to_value(schema).unwrap_or_default());
     }
 }

@@ -5,7 +5,6 @@ use super::{RouteResult, json, page};
 use crate::caller::Admitted;
 use crate::endpoint::{Endpoint, PAGING};
 use crate::failure::ApiFailure;
-use crate::openapi::{page_of, reference};
 use crate::parameter::Parameter;
 use crate::query::Query;
 use crate::routing::get;
@@ -48,8 +47,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             .tag("audit")
             .permission("audit:ListAuditEntries")
             .query([PROJECT])
-            .query(PAGING)
-            .answers(200, page_of("AuditEntry"))
+            .returns_page::<wire::AuditEntry>()
             .refuses(&[400, 401, 403]),
         Endpoint::new(
             "/audit/events",
@@ -60,7 +58,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         .tag("audit")
         .permission("audit:ListAuditEntries")
         .query([PROJECT, CALLER, KIND, STACK, FORMATION, ALLOWED, SINCE, UNTIL, BEFORE, LIMIT])
-        .answers(200, reference("AuditEvents"))
+        .returns::<wire::AuditEvents>(200)
         .refuses(&[400, 401, 403]),
         Endpoint::new("/audit-log", "searchAuditLog", "List decisions by action, newest first", get(search))
             .tag("audit")

@@ -6,7 +6,6 @@ use crate::app::App;
 use crate::caller::Admitted;
 use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
-use crate::openapi::reference;
 use crate::parameter::Parameter;
 use crate::query::Query;
 use crate::routing::{get, post};
@@ -58,7 +57,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         route("/commands/status", "listCommands", "List commands, newest first", get(list))
             .query([PROJECT, QUERY, MAX_RESULTS, ID])
             .query(FILTERS)
-            .answers(200, reference("CommandStatuses"))
+            .returns::<wire::CommandStatuses>(200)
             .refuses(&[400, 401, 403, 404]),
         route(
             "/commands/{command_id}/status",
@@ -66,11 +65,11 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             "Get a command with the state of each resource",
             get(show),
         )
-        .answers(200, reference("CommandStatuses"))
+        .returns::<wire::CommandStatuses>(200)
         .refuses(&[401, 404]),
         route("/commands/cancel", "cancelCommands", "Ask commands to stop", post(cancel))
-            .optional_body(reference("CancelCommands"))
-            .answers(202, reference("CanceledCommands"))
+            .may_take::<wire::CancelCommands>()
+            .returns::<wire::CanceledCommands>(202)
             .refuses(&[400, 401, 403, 404, 409, 413]),
     ]
 }

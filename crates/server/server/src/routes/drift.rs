@@ -5,7 +5,6 @@ use super::formae::{PROJECT, forma};
 use super::{BodyReader, Id, RouteResult, json};
 use crate::caller::Admitted;
 use crate::endpoint::Endpoint;
-use crate::openapi::reference;
 use crate::routing::{get, post};
 use axum::extract::Request;
 use axum::http::StatusCode;
@@ -19,7 +18,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         Endpoint::new("/formations/{formation_id}/drift", "getFormationDrift", "Show drift", get(show))
             .tag("formations")
             .permission("formations:PlanFormation")
-            .answers(200, reference("FormationDrift"))
+            .returns::<wire::FormationDrift>(200)
             .refuses(&[401, 403, 404, 409])
             // Objects are looked at while the caller waits.
             .patient(),
@@ -32,8 +31,8 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         )
         .tag("formae")
         .permission("stacks:PlanStack")
-        .body(reference("CheckDrift"))
-        .answers(200, reference("StackDrift"))
+        .takes::<wire::CheckDrift>()
+        .returns::<wire::StackDrift>(200)
         .refuses(&[400, 401, 403, 404, 409, 413])
         .patient(),
         // The same response is served under two paths.
@@ -46,7 +45,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             .tag("formae")
             .permission("stacks:PlanStack")
             .query([PROJECT])
-            .answers(200, reference("ProjectDrift"))
+            .returns::<wire::ProjectDrift>(200)
             .refuses(&[400, 401, 403, 404])
             .patient(),
     ]
@@ -58,7 +57,7 @@ fn of_stack(path: &'static str, id: &'static str, summary: &'static str) -> Endp
         .tag("formae")
         .permission("stacks:PlanStack")
         .query([PROJECT])
-        .answers(200, reference("StackDrift"))
+        .returns::<wire::StackDrift>(200)
         .refuses(&[400, 401, 403, 404, 409])
         .patient()
 }

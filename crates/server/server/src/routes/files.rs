@@ -3,8 +3,8 @@
 use super::{BodyReader, Id, RouteResult, detached, json};
 use crate::caller::Admitted;
 use crate::endpoint::Endpoint;
-use crate::openapi::reference;
 use crate::routing::{get, post};
+use crate::schema::reference;
 use axum::extract::Request;
 use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::response::IntoResponse;

@@ -8,7 +8,6 @@ use crate::body::{RejectedBody, shaped};
 use crate::caller::Admitted;
 use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
-use crate::openapi::reference;
 use crate::parameter::Parameter;
 use crate::query::Query;
 use crate::request_options::{
@@ -110,10 +109,10 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             .permission("stacks:ApplyStack")
             .query([UNKNOWN_OUTCOMES, SOURCE_PROJECT, SOURCE_MOVED, SOURCE_ENVIRONMENT, TAKE_OVER])
             .query([REFRESH, AS_SAVED, ON_FAILURE, TERRAFORM_PLAN, PLANNED_OUTPUTS])
-            .body(reference("FormaCommand"))
+            .takes::<wire::FormaCommand>()
             .form(command_form::schema())
-            .answers(200, reference("FormaAnswer"))
-            .answers(202, reference("FormaAnswer"))
+            .returns::<wire::FormaAnswer>(200)
+            .returns::<wire::FormaAnswer>(202)
             .refuses(&[400, 401, 403, 404, 409, 413])
             .patient(),
         Endpoint::new(
@@ -125,23 +124,23 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         .tag("formae")
         .permission("stacks:ApplyStack")
         .query([TYPES])
-        .optional_body(reference("Discover"))
-        .answers(200, reference("DiscoverAnswer"))
+        .may_take::<wire::Discover>()
+        .returns::<wire::DiscoverAnswer>(200)
         .refuses(&[400, 401, 403, 404])
         .patient(),
         Endpoint::new("/extract", "extractForma", "Generate a forma from existing resources", get(extract))
             .tag("formae")
             .permission("stacks:ListStacks")
             .query([PROJECT, QUERY, SPLIT, NEW_STACK, OUTPUT_SCHEMA, SCHEMA_LOCATION, SECRETS])
-            .answers(200, reference("ExtractAnswer"))
+            .returns::<wire::ExtractAnswer>(200)
             .refuses(&[400, 401, 403, 404])
             .patient(),
         Endpoint::new("/commands/graph", "graphForma", "Get the graph of a forma", post(graph))
             .tag("formae")
             .permission("stacks:PlanStack")
             .query([VALIDATE, PROVIDERS, ROOTS, LAST_SYNC, LIVE])
-            .body(reference("GraphForma"))
-            .answers(200, reference("Graph"))
+            .takes::<wire::GraphForma>()
+            .returns::<wire::Graph>(200)
             .refuses(&[400, 401, 403, 413])
             .patient(),
     ]

@@ -4,9 +4,8 @@ use super::formae::PROVIDERS;
 use super::{BodyReader, Id, RouteResult, detached, json, page};
 use crate::app::App;
 use crate::caller::Admitted;
-use crate::endpoint::{Endpoint, PAGING};
+use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
-use crate::openapi::{page_of, reference};
 use crate::parameter::Parameter;
 use crate::query::Query;
 use crate::request_options::{
@@ -18,8 +17,8 @@ use crate::{request_options, views};
 use axum::extract::Request;
 use axum::http::StatusCode;
 use formwork_api::{
-    CreateFormation, DeleteResult, GraphFormation, OperationAccepted, PlanFormation, UpdateFormation,
-    ValidateFormation,
+    self as wire, CreateFormation, DeleteResult, GraphFormation, OperationAccepted, PlanFormation,
+    UpdateFormation, ValidateFormation,
 };
 use formwork_control::{Decisions, Deploy, Gate, Principal, RequestOptions};
 use formwork_core_model::{ErrorCode, OperationStatus, StackId};
@@ -75,14 +74,14 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     vec![
         route("/formations/validate", "ValidateFormation", "Validate a template", post(validate))
             .query([OFFLINE, PROVIDERS])
-            .body(reference("ValidateFormation"))
-            .answers(200, reference("Validation"))
+            .takes::<ValidateFormation>()
+            .returns::<wire::Validation>(200)
             .refuses(&[400, 403, 413, 502])
             // Handlers of custom types may take their time.
             .patient(),
         route("/formations/graph", "GraphFormation", "Show a template's graph", post(graph))
-            .body(reference("GraphFormation"))
-            .answers(200, reference("Graph"))
+            .takes::<GraphFormation>()
+            .returns::<wire::Graph>(200)
             .refuses(&[400, 413]),
         route(
             "/formations/schema.json",
@@ -94,8 +93,8 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         permitted(route("/formations/plan", "PlanFormation", "Plan a deploy", post(plan)), "PlanFormation")
             .query([STRICT, DESTROY, UNKNOWN_OUTCOMES, SOURCE_ENVIRONMENT, SOURCE_PROJECT, TAKE_OVER])
             .query([REFRESH, REFRESH_RESOURCES, AS_STACK, FORCE])
-            .body(reference("PlanFormation"))
-            .answers(200, reference("PlanResult"))
+            .takes::<PlanFormation>()
+            .returns::<wire::PlanResult>(200)
             .refuses(&[400, 404, 409, 413, 502])
             .patient(),
         permitted(
@@ -103,25 +102,24 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             "CreateFormation",
         )
         .query([WAIT, SOURCE_ENVIRONMENT, SOURCE_PROJECT])
-        .body(reference("CreateFormation"))
-        .answers(201, reference("Formation"))
-        .answers(202, reference("OperationAccepted"))
+        .takes::<CreateFormation>()
+        .returns::<wire::Formation>(201)
+        .returns::<OperationAccepted>(202)
         .refuses(&[400, 409, 413, 502])
         .patient(),
         permitted(route("/formations", "ListFormations", "List formations", get(list)), "ListFormations")
             .query([PROJECT, NAME])
-            .query(PAGING)
-            .answers(200, page_of("Formation"))
+            .returns_page::<wire::Formation>()
             .refuses(&[400]),
         permitted(route(ITEM, "GetFormation", "Get a formation", get(show)), "GetFormation")
-            .answers(200, reference("Formation"))
+            .returns::<wire::Formation>(200)
             .refuses(&[404]),
         permitted(route(ITEM, "UpdateFormation", "Deploy a formation again", put(update)), "UpdateFormation")
             .query([WAIT, SOURCE_ENVIRONMENT, SOURCE_PROJECT, TAKE_OVER])
             .query([REFRESH, REFRESH_RESOURCES, FORCE])
-            .body(reference("UpdateFormation"))
-            .answers(200, reference("Formation"))
-            .answers(202, reference("OperationAccepted"))
+            .takes::<UpdateFormation>()
+            .returns::<wire::Formation>(200)
+            .returns::<OperationAccepted>(202)
             .refuses(&[400, 404, 409, 413, 502])
             .patient(),
         permitted(
@@ -129,8 +127,8 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             "DeleteFormation",
         )
         .query([WAIT, ADOPT, DISCARD, PLAN_HASH, SOURCE_ENVIRONMENT, SOURCE_PROJECT, TAKE_OVER])
-        .answers(200, reference("DeleteResult"))
-        .answers(202, reference("OperationAccepted"))
+        .returns::<DeleteResult>(200)
+        .returns::<OperationAccepted>(202)
         .refuses(&[400, 404, 409])
         .patient(),
         permitted(
@@ -142,8 +140,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             ),
             "ListFormationEvents",
         )
-        .query(PAGING)
-        .answers(200, page_of("FormationOperation"))
+        .returns_page::<wire::FormationOperation>()
         .refuses(&[400, 404]),
     ]
 }

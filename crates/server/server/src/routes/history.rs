@@ -6,7 +6,6 @@ use super::{BodyReader, Id, RouteResult, detached, json, large_answer};
 use crate::caller::Admitted;
 use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
-use crate::openapi::reference;
 use crate::parameter::Parameter;
 use crate::query::Query;
 use crate::request_options;
@@ -37,13 +36,13 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         Endpoint::new(path, "getCommandPlan", "Get the plan that a command applied", get(plan))
             .tag("formae")
             .permission("stacks:PlanStack")
-            .answers(200, reference("FormaAnswer"))
+            .returns::<wire::FormaAnswer>(200)
             .refuses(&[401, 403, 404]),
         Endpoint::new("/blame", "blameResource", "Find the operation that set each property", get(blame))
             .tag("formae")
             .permission("stacks:ListStacks")
             .query([PROJECT, ADDRESS, LIVE])
-            .answers(200, reference("Blame"))
+            .returns::<wire::Blame>(200)
             .refuses(&[400, 401, 403])
             .patient(),
         Endpoint::new(
@@ -55,18 +54,18 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         .tag("formae")
         .permission("stacks:ApplyStack")
         .query([UNKNOWN_OUTCOMES, SOURCE_ENVIRONMENT, SOURCE_PROJECT, TAKE_OVER])
-        .body(reference("Rollback"))
-        .answers(200, reference("FormaAnswer"))
-        .answers(202, reference("FormaAnswer"))
+        .takes::<wire::Rollback>()
+        .returns::<wire::FormaAnswer>(200)
+        .returns::<wire::FormaAnswer>(202)
         .refuses(&[400, 401, 403, 404, 409, 413])
         .patient(),
         Endpoint::new("/rotate", "rotateSecret", "Rotate a generated secret", post(rotate))
             .tag("formae")
             .permission("stacks:ApplyStack")
             .query([SOURCE_ENVIRONMENT, SOURCE_PROJECT, TAKE_OVER])
-            .body(reference("Rotation"))
-            .answers(200, reference("FormaAnswer"))
-            .answers(202, reference("FormaAnswer"))
+            .takes::<wire::Rotation>()
+            .returns::<wire::FormaAnswer>(200)
+            .returns::<wire::FormaAnswer>(202)
             .refuses(&[400, 401, 403, 404, 409, 413])
             .patient(),
     ]

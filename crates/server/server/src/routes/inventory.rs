@@ -7,10 +7,10 @@ use crate::app::App;
 use crate::caller::Admitted;
 use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
-use crate::openapi::{list_of, reference};
 use crate::parameter::Parameter;
 use crate::query::Query;
 use crate::routing::get;
+use crate::schema::list_of;
 use axum::http::StatusCode;
 use formwork_api as wire;
 use formwork_control as control;
@@ -76,12 +76,12 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         )
         .permission("stacks:ListStacks")
         .query([PROJECT])
-        .answers(200, reference("ListedResource"))
+        .returns::<wire::ListedResource>(200)
         .refuses(&[400, 401, 403, 404]),
         route("/stats", "getStats", "Count stacks, resources and targets", get(stats))
             .permission("stacks:ListStacks")
             .query([PROJECT])
-            .answers(200, reference("Stats"))
+            .returns::<wire::Stats>(200)
             .refuses(&[400, 401, 403]),
         route(
             "/stats/providers",
@@ -91,17 +91,17 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         )
         .permission("stacks:ListStacks")
         .query([PROJECT])
-        .answers(200, list_of("ProviderUse"))
+        .returns_list::<wire::ProviderUse>()
         .refuses(&[400, 401, 403]),
         route("/plugins", "listPlugins", "List the installed plugins", get(plugins))
-            .answers(200, list_of("InstalledPlugin"))
+            .returns_list::<wire::InstalledPlugin>()
             .refuses(&[400, 401]),
         route("/plugins/{name}", "getPlugin", "Get an installed plugin", get(plugin))
-            .answers(200, reference("InstalledPlugin"))
+            .returns::<wire::InstalledPlugin>(200)
             .refuses(&[400, 401, 404]),
         route("/plugins/{name}/schema", "getPluginSchema", "Get a plugin's Pkl schema", get(plugin_schema))
             .query([DIGEST])
-            .answers(200, reference("PluginSchema"))
+            .returns::<wire::PluginSchema>(200)
             .refuses(&[400, 401, 404]),
     ]
 }

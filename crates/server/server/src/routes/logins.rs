@@ -3,12 +3,12 @@
 use super::{Id, RouteResult, json, page};
 use crate::caller::Admitted;
 use crate::credential_views as views;
-use crate::endpoint::{Endpoint, PAGING};
-use crate::openapi::{page_of, reference};
+use crate::endpoint::Endpoint;
 use crate::parameter::Parameter;
 use crate::routing::{delete, get};
 use axum::http::StatusCode;
 use axum::response::IntoResponse;
+use formwork_api as wire;
 use formwork_core_model::ActorId;
 
 const ACTOR: Parameter = Parameter::string("actor", "Only the logins of this user or sign-on rule.");
@@ -17,14 +17,13 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     vec![
         Endpoint::new("/whoami", "whoami", "Describe the credential of the request", get(whoami))
             .tag("logins")
-            .answers(200, reference("Identity"))
+            .returns::<wire::Identity>(200)
             .refuses(&[401]),
         Endpoint::new("/logins", "listLogins", "List your own logins, or as an admin all", get(list))
             .tag("logins")
             .permission("logins:ListLogins")
             .query([ACTOR])
-            .query(PAGING)
-            .answers(200, page_of("LoginEntry"))
+            .returns_page::<wire::LoginEntry>()
             .refuses(&[400, 401]),
         Endpoint::new(
             "/logins/{login_id}",

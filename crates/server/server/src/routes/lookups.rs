@@ -4,7 +4,6 @@ use super::{BodyReader, RouteResult, detached, json};
 use crate::caller::Admitted;
 use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
-use crate::openapi::reference;
 use crate::plan_views::lookup_view;
 use crate::routing::post;
 use axum::extract::Request;
@@ -19,8 +18,8 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         Endpoint::new("/lookups", "lookUp", "Read a data source or outputs", post(look_up))
             .tag("formae")
             .permission("stacks:PlanStack")
-            .body(reference("LookupRequest"))
-            .answers(200, reference("LookupAnswer"))
+            .takes::<wire::LookupRequest>()
+            .returns::<wire::LookupAnswer>(200)
             .refuses(&[400, 401, 403, 404, 413])
             .patient(),
     ]

@@ -4,14 +4,13 @@ use super::{BodyReader, Id, RouteResult, json};
 use crate::caller::Admitted;
 use crate::endpoint::{Endpoint, PAGING};
 use crate::failure::ApiFailure;
-use crate::openapi::reference;
 use crate::parameter::Parameter;
 use crate::query::Query;
 use crate::routing::{get, post};
 use crate::{stream, views};
 use axum::extract::Request;
 use axum::http::{HeaderMap, StatusCode, header};
-use formwork_api::{CancelOperation, EventPage};
+use formwork_api::{self as wire, CancelOperation, EventPage};
 use formwork_core_model::OperationId;
 
 const AFTER: Parameter = Parameter::integer(
@@ -27,15 +26,15 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     };
     vec![
         route("/operations/{operation_id}", "getOperation", "Get an operation", get(show))
-            .answers(200, reference("Operation")),
+            .returns::<wire::Operation>(200),
         route(
             "/operations/{operation_id}/cancel",
             "cancelOperation",
             "Ask an operation to stop",
             post(cancel),
         )
-        .optional_body(reference("CancelOperation"))
-        .answers(202, reference("Operation"))
+        .may_take::<CancelOperation>()
+        .returns::<wire::Operation>(202)
         .refuses(&[400, 409, 413]),
         route(
             "/operations/{operation_id}/events",
@@ -44,7 +43,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             get(events),
         )
         .query([AFTER, PAGING[0]])
-        .answers(200, reference("EventPage"))
+        .returns::<EventPage>(200)
         .refuses(&[400, 503]),
     ]
 }

@@ -3,11 +3,11 @@
 use super::{BodyReader, RouteResult, json};
 use crate::caller::Admitted;
 use crate::endpoint::Endpoint;
-use crate::openapi::reference;
 use crate::routing::post;
 use crate::views;
 use axum::extract::Request;
 use axum::http::StatusCode;
+use formwork_api as wire;
 use formwork_control::{Gate, Resources};
 use formwork_core_model::Json;
 use formwork_platform::openapi_schemas;
@@ -29,7 +29,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         .tag("orchestrations")
         .permission("orchestrations:ValidateOrchestration")
         .body_of(body)
-        .answers(200, reference("Validation"))
+        .returns::<wire::Validation>(200)
         .refuses(&[400, 401, 403, 413]),
     ]
 }

@@ -5,7 +5,6 @@ use super::{Id, RouteResult, drift, json, page, state};
 use crate::caller::Admitted;
 use crate::endpoint::{Endpoint, PAGING};
 use crate::failure::ApiFailure;
-use crate::openapi::{page_of, reference};
 use crate::parameter::Parameter;
 use crate::routing::get;
 use axum::http::StatusCode;
@@ -63,14 +62,13 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     vec![
         view("/overview", "getOverview", "Summarise the stacks and formations of a project", get(stacks))
             .query(OF_STACKS)
-            .answers(200, reference("Overview")),
+            .returns::<wire::Overview>(200),
         view("/overview/resources", "searchResources", "Search the resources in the state", get(resources))
             .query([SEARCH, STACK, TYPE, DRIFTED, OBJECTS])
-            .query(PAGING)
-            .answers(200, page_of("ResourceOverview")),
+            .returns_page::<wire::ResourceOverview>(),
         view("/stacks/{stack}/graph", "getStackGraph", "Show the references in a stack's state", get(graph))
             .query([AROUND, ALL])
-            .answers(200, reference("StateGraph"))
+            .returns::<wire::StateGraph>(200)
             .refuses(&[404]),
     ]
 }

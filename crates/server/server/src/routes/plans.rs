@@ -5,13 +5,13 @@ use super::{BodyReader, Id, RouteResult, detached, json};
 use crate::caller::Admitted;
 use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
-use crate::openapi::{list_of, reference};
 use crate::parameter::Parameter;
 use crate::request_options::SOURCE_ENVIRONMENT;
 use crate::routing::{get, post};
+use crate::schema::{list_of, reference};
 use axum::extract::Request;
 use axum::http::StatusCode;
-use formwork_api::ApplyPlan;
+use formwork_api::{self as wire, ApplyPlan};
 use formwork_control::{Gate, ObservePolicy};
 use formwork_core_model::{ErrorCode, PlanHash};
 
@@ -28,7 +28,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             .tag("formations")
             .permission("formations:PlanFormation")
             .query([OBSERVE])
-            .answers(200, reference("SavedPlan"))
+            .returns::<wire::SavedPlan>(200)
             .refuses(&[400, 401, 404])
             .patient(),
         Endpoint::new(
@@ -39,7 +39,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         )
         .tag("formations")
         .permission("formations:PlanFormation")
-        .body(reference("ApplyPlan"))
+        .takes::<ApplyPlan>()
         .answers(200, serde_json::json!({ "allOf": [reference("SavedPlan"), found] }))
         .refuses(&[400, 401, 403, 404, 413])
         .patient(),
@@ -47,9 +47,9 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             .tag("formations")
             .permission("formations:UpdateFormation")
             .query([WAIT, SOURCE_ENVIRONMENT])
-            .body(reference("ApplyPlan"))
-            .answers(200, reference("Formation"))
-            .answers(202, reference("OperationAccepted"))
+            .takes::<ApplyPlan>()
+            .returns::<wire::Formation>(200)
+            .returns::<wire::OperationAccepted>(202)
             .refuses(&[400, 401, 403, 404, 409, 413])
             .patient(),
     ]

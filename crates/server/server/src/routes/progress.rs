@@ -4,9 +4,9 @@ use super::{Id, RouteResult, json};
 use crate::caller::Admitted;
 use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
-use crate::openapi::reference;
 use crate::routing::get;
 use axum::http::StatusCode;
+use formwork_api as wire;
 use formwork_core_model::ErrorCode;
 
 pub(crate) fn endpoints() -> Vec<Endpoint> {
@@ -17,7 +17,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             get(progress),
         )
         .tag("system")
-        .answers(200, reference("RequestProgress"))
+        .returns::<wire::RequestProgress>(200)
         .refuses(&[401, 404]),
     ]
 }

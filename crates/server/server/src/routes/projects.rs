@@ -2,14 +2,13 @@
 
 use super::{BodyReader, Id, RouteResult, json, page};
 use crate::caller::Admitted;
-use crate::endpoint::{Endpoint, PAGING};
-use crate::openapi::{page_of, reference};
+use crate::endpoint::Endpoint;
 use crate::routing::{delete, get, patch, post};
 use crate::views;
 use axum::extract::Request;
 use axum::http::StatusCode;
 use axum::response::IntoResponse;
-use formwork_api::CreateProject;
+use formwork_api::{self as wire, CreateProject};
 use formwork_control::Gate;
 use formwork_core_model::ProjectId;
 
@@ -23,19 +22,18 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     let item = "/projects/{project_id}";
     vec![
         route("/projects", "createProject", "CreateProject", "Create a project", post(create))
-            .body(reference("CreateProject"))
-            .answers(201, reference("Project"))
+            .takes::<CreateProject>()
+            .returns::<wire::Project>(201)
             .refuses(&[400, 409, 413]),
         route("/projects", "listProjects", "ListProjects", "List projects", get(list))
-            .query(PAGING)
-            .answers(200, page_of("Project"))
+            .returns_page::<wire::Project>()
             .refuses(&[400]),
         route(item, "getProject", "GetProject", "Get a project", get(show))
-            .answers(200, reference("Project"))
+            .returns::<wire::Project>(200)
             .refuses(&[404]),
         route(item, "updateProject", "UpdateProject", "Change a project's name and settings", patch(update))
-            .body(reference("UpdateProject"))
-            .answers(200, reference("Project"))
+            .takes::<wire::UpdateProject>()
+            .returns::<wire::Project>(200)
             .refuses(&[400, 404, 409, 413]),
         route(item, "deleteProject", "DeleteProject", "Delete an empty project", delete(destroy))
             .answers_nothing()

@@ -3,7 +3,6 @@
 use super::{RouteResult, detached, json};
 use crate::caller::Admitted;
 use crate::endpoint::Endpoint;
-use crate::openapi::reference;
 use crate::parameter::Parameter;
 use crate::routing::post;
 use axum::http::StatusCode;
@@ -23,7 +22,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         .tag("formations")
         .permission("formations:PurgeSecretOutputs")
         .query([DRY_RUN])
-        .answers(200, reference("SecretOutputPurge"))
+        .returns::<wire::SecretOutputPurge>(200)
         .refuses(&[400, 401, 403])
         // It reads every formation.
         .patient(),

@@ -8,9 +8,10 @@ use crate::app::App;
 use crate::caller::Admitted;
 use crate::endpoint::{Endpoint, PAGING};
 use crate::failure::ApiFailure;
-use crate::openapi::{page_of, page_of_schema, reference, type_schema};
+use crate::openapi::type_schema;
 use crate::parameter::Parameter;
 use crate::routing::{MethodHandler, delete, get, on, post};
+use crate::schema::{page_of, page_of_schema, reference};
 use axum::extract::{FromRequestParts, Path, Request};
 use axum::http::request::Parts;
 use axum::http::{Method, StatusCode};
@@ -115,7 +116,7 @@ fn deletion(route: &'static RestRoute) -> Option<Endpoint> {
         .refuses(&[404, 409]);
     Some(match route.delete_status {
         DeleteStatus::NoContent => deletion.answers_nothing(),
-        DeleteStatus::Ok => deletion.answers(200, reference("DeleteResult")),
+        DeleteStatus::Ok => deletion.returns::<DeleteResult>(200),
     })
 }
 

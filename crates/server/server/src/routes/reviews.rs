@@ -4,9 +4,8 @@ use super::formae::{self, PROJECT};
 use super::{BodyReader, Id, RouteResult, detached, history, json, large_answer, page, state};
 use crate::app::App;
 use crate::caller::Admitted;
-use crate::endpoint::{Endpoint, PAGING};
+use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
-use crate::openapi::{list_of, page_of, reference};
 use crate::parameter::Parameter;
 use crate::query::Query;
 use crate::request_options::{
@@ -56,8 +55,8 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     let decision = |verb: &str, summary: &str, handler| {
         route(&format!("/reviews/{{review_id}}/{verb}"), &format!("{verb}Review"), summary, handler)
             .permission(APPROVE)
-            .optional_body(reference("DecideReview"))
-            .answers(200, reference("Review"))
+            .may_take::<wire::DecideReview>()
+            .returns::<wire::Review>(200)
             .refuses(&[400, 401, 403, 404, 409, 413])
     };
     let requirements = "/approval-requirements";
@@ -66,18 +65,17 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             .permission("stacks:PlanStack")
             .query([UNKNOWN_OUTCOMES, SOURCE_ENVIRONMENT, SOURCE_PROJECT, SOURCE_MOVED, TAKE_OVER])
             .query([REFRESH, REFRESH_RESOURCES, ON_FAILURE, FORCE])
-            .body(reference("SubmitReview"))
-            .answers(201, reference("Review"))
-            .answers(200, reference("SupersededReviews"))
+            .takes::<wire::SubmitReview>()
+            .returns::<wire::Review>(201)
+            .returns::<wire::SupersededReviews>(200)
             .refuses(&[400, 401, 403, 404, 409, 413, 429])
             .patient(),
         route("/reviews", "listReviews", "List reviews, newest first", get(list))
             .query([PROJECT, STATUS, STACK, SOURCE])
-            .query(PAGING)
-            .answers(200, page_of("Review"))
+            .returns_page::<wire::Review>()
             .refuses(&[400, 401, 403]),
         route("/reviews/{review_id}", "getReview", "Get a review with its plan", get(show))
-            .answers(200, reference("Review"))
+            .returns::<wire::Review>(200)
             .refuses(&[401, 404]),
         decision("approve", "Approve a review", post(approve)),
         decision("reject", "Reject or withdraw a review", post(reject)),
@@ -90,9 +88,9 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         .permission("stacks:ApplyStack")
         .query([UNKNOWN_OUTCOMES, SIMULATE, COMPARE, SOURCE_ENVIRONMENT, SOURCE_PROJECT, SOURCE_MOVED])
         .query([TAKE_OVER, REFRESH, REFRESH_RESOURCES, ON_FAILURE, FORCE])
-        .optional_body(reference("SubmitReview"))
-        .answers(200, reference("Review"))
-        .answers(202, reference("Review"))
+        .may_take::<wire::SubmitReview>()
+        .returns::<wire::Review>(200)
+        .returns::<wire::Review>(202)
         .refuses(&[400, 401, 403, 404, 409, 413])
         .patient(),
         route(
@@ -102,11 +100,11 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             get(required),
         )
         .query([PROJECT, GUARDIAN])
-        .answers(200, list_of("ApprovalRequirement"))
+        .returns_list::<wire::ApprovalRequirement>()
         .refuses(&[400, 401, 403]),
         route(requirements, "requireApproval", "Make a stack require approval", post(require))
             .permission(APPROVE)
-            .body(reference("ApprovalRequirement"))
+            .takes::<wire::ApprovalRequirement>()
             .answers_nothing()
             .refuses(&[400, 401, 403, 404, 409, 413]),
     ]

@@ -2,9 +2,8 @@
 
 use super::{Id, RouteResult, json, page};
 use crate::caller::Admitted;
-use crate::endpoint::{Endpoint, PAGING};
+use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
-use crate::openapi::{page_of, reference};
 use crate::routing::get;
 use axum::extract::Path;
 use axum::http::StatusCode;
@@ -23,8 +22,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     };
     vec![
         gets(ALL, "listFormationRevisions", "List a formation's revisions", get(list))
-            .query(PAGING)
-            .answers(200, page_of("FormationRevision"))
+            .returns_page::<wire::FormationRevision>()
             .refuses(&[400]),
         gets(
             &format!("{ALL}/{{revision}}"),
@@ -32,7 +30,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             "Get a revision of a formation",
             get(show),
         )
-        .answers(200, reference("FormationRevision")),
+        .returns::<wire::FormationRevision>(200),
     ]
 }
 

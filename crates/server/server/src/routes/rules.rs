@@ -4,7 +4,6 @@ use super::formae::PROJECT;
 use super::{BodyReader, Id, RouteResult, json};
 use crate::caller::Admitted;
 use crate::endpoint::Endpoint;
-use crate::openapi::{list_of, reference};
 use crate::routing::{delete, get, post};
 use axum::extract::Request;
 use axum::http::StatusCode;
@@ -25,12 +24,12 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         route("/rules", "listRules", "List the rules that every plan must pass", get(list))
             .permission("rules:ListRules")
             .query([PROJECT])
-            .answers(200, list_of("Rule"))
+            .returns_list::<wire::Rule>()
             .refuses(&[400, 401, 403]),
         route("/rules", "storeRule", "Store or replace a rule", post(store))
             .permission(STORE)
-            .body(reference("StoreRule"))
-            .answers(200, reference("Rule"))
+            .takes::<wire::StoreRule>()
+            .returns::<wire::Rule>(200)
             .refuses(&[400, 401, 403, 404, 409, 413]),
         route("/rules/{name}", "deleteRule", "Remove a stored rule", delete(remove))
             .permission("rules:DeleteRule")
@@ -39,8 +38,8 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             .refuses(&[400, 401, 403, 404, 409]),
         route("/rule-tests", "testRule", "Run a rule over past plans", post(test))
             .permission("rules:TestRule")
-            .body(reference("TestRule"))
-            .answers(200, reference("RuleTest"))
+            .takes::<wire::TestRule>()
+            .returns::<wire::RuleTest>(200)
             .refuses(&[400, 401, 403, 413])
             .patient(),
     ]

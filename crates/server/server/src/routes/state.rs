@@ -5,7 +5,6 @@ use super::{BodyReader, RouteResult, detached, json};
 use crate::caller::Admitted;
 use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
-use crate::openapi::{list_of, reference};
 use crate::parameter::Parameter;
 use crate::query::Query;
 use crate::request_options;
@@ -41,7 +40,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             .tag("formae")
             .permission("stacks:ListStacks")
             .query([PROJECT, ADDRESS, FORMATION, ONLY_STACK])
-            .answers(200, list_of("StateEntry"))
+            .returns_list::<wire::StateEntry>()
             .refuses(&[400, 401, 403, 404]),
         Endpoint::new(
             "/state/remove",
@@ -52,9 +51,9 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         .tag("formae")
         .permission("stacks:DestroyStack")
         .query([SOURCE_ENVIRONMENT, SOURCE_PROJECT, TAKE_OVER])
-        .body(reference("StateCommand"))
-        .answers(200, reference("FormaAnswer"))
-        .answers(202, reference("FormaAnswer"))
+        .takes::<wire::StateCommand>()
+        .returns::<wire::FormaAnswer>(200)
+        .returns::<wire::FormaAnswer>(202)
         .refuses(&[400, 401, 403, 404, 409])
         .patient(),
         Endpoint::new(
@@ -66,16 +65,16 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         .tag("formae")
         .permission("stacks:ApplyStack")
         .query([SOURCE_ENVIRONMENT, SOURCE_PROJECT, TAKE_OVER])
-        .body(reference("StateMove"))
-        .answers(200, reference("FormaAnswer"))
-        .answers(202, reference("FormaAnswer"))
+        .takes::<wire::StateMove>()
+        .returns::<wire::FormaAnswer>(200)
+        .returns::<wire::FormaAnswer>(202)
         .refuses(&[400, 401, 403, 404, 409])
         .patient(),
         Endpoint::new("/outputs", "listStackOutputs", "List the outputs of stacks", get(outputs))
             .tag("formae")
             .permission("stacks:ListStacks")
             .query([PROJECT])
-            .answers(200, list_of("StackOutputs"))
+            .returns_list::<wire::StackOutputs>()
             .refuses(&[400, 401, 403]),
         Endpoint::new(
             "/outputs/secret",
@@ -86,7 +85,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         .tag("formae")
         .permission("stack-secrets:ReadStackSecrets")
         .query([PROJECT, STACK, OUTPUT])
-        .answers(200, reference("StackOutputs"))
+        .returns::<wire::StackOutputs>(200)
         .refuses(&[400, 401, 403, 404, 409])
         .patient(),
     ]

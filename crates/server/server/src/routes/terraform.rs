@@ -6,7 +6,6 @@ use super::{BodyReader, RouteResult, detached, json};
 use crate::caller::Admitted;
 use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
-use crate::openapi::reference;
 use crate::parameter::Parameter;
 use crate::routing::{get, post};
 use axum::extract::Request;
@@ -30,8 +29,8 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         )
         .tag("formae")
         .permission("stacks:ApplyStack")
-        .body(reference("TerraformExtract"))
-        .answers(200, reference("ExtractAnswer"))
+        .takes::<wire::TerraformExtract>()
+        .returns::<wire::ExtractAnswer>(200)
         .refuses(&[400, 401, 403, 404, 413])
         .patient(),
         Endpoint::new(
@@ -43,7 +42,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         .tag("formae")
         .permission("stack-secrets:ReadStackSecrets")
         .query([PROJECT, STACK])
-        .answers(200, reference("TerraformExport"))
+        .returns::<wire::TerraformExport>(200)
         .refuses(&[400, 401, 403, 404, 409])
         .patient(),
     ]

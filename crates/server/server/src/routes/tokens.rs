@@ -3,13 +3,12 @@
 use super::{BodyReader, Id, RouteResult, json, page};
 use crate::caller::Admitted;
 use crate::credential_views::{token, warn_of_ended};
-use crate::endpoint::{Endpoint, PAGING};
-use crate::openapi::{page_of, reference};
+use crate::endpoint::Endpoint;
 use crate::routing::{delete, get, post};
 use axum::extract::Request;
 use axum::http::StatusCode;
 use axum::response::IntoResponse;
-use formwork_api::IssueToken;
+use formwork_api::{self as wire, IssueToken};
 use formwork_control::{Gate, NewToken};
 
 pub(crate) fn endpoints() -> Vec<Endpoint> {
@@ -21,12 +20,11 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     };
     vec![
         route("/tokens", "createToken", "CreateToken", "Create a token", post(create))
-            .body(reference("CreateToken"))
-            .answers(201, reference("NewToken"))
+            .takes::<wire::CreateToken>()
+            .returns::<wire::NewToken>(201)
             .refuses(&[400, 403, 404, 413]),
         route("/tokens", "listTokens", "ListTokens", "List tokens", get(list))
-            .query(PAGING)
-            .answers(200, page_of("Token"))
+            .returns_page::<wire::Token>()
             .refuses(&[400]),
         route("/tokens/{token_id}", "deleteToken", "DeleteToken", "Revoke a token", delete(destroy))
             .answers_nothing()

@@ -4,7 +4,6 @@ use super::formae::PROJECT;
 use super::{BodyReader, Id, RouteResult, detached, drift, json};
 use crate::caller::Admitted;
 use crate::endpoint::Endpoint;
-use crate::openapi::{list_of, reference};
 use crate::routing::post;
 use axum::extract::Request;
 use axum::http::StatusCode;
@@ -23,15 +22,15 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         )
         .tag("formae")
         .permission("stacks:PlanStack")
-        .optional_body(reference("Synchronize"))
-        .answers(200, reference("Synchronized"))
+        .may_take::<wire::Synchronize>()
+        .returns::<wire::Synchronized>(200)
         .refuses(&[400, 401, 403])
         .patient(),
         Endpoint::new("/admin/check-ttl", "checkTtl", "End the stacks whose time is up", post(check_ttl))
             .tag("formae")
             .permission("stacks:DestroyStack")
             .query([PROJECT])
-            .answers(200, list_of("PolicyActed"))
+            .returns_list::<wire::PolicyActed>()
             .refuses(&[400, 401, 403])
             .patient(),
         Endpoint::new(
@@ -43,8 +42,8 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         .tag("formae")
         .permission("stacks:ApplyStack")
         .query([PROJECT])
-        .answers(200, reference("StackReconciled"))
-        .answers(202, reference("StackReconciled"))
+        .returns::<wire::StackReconciled>(200)
+        .returns::<wire::StackReconciled>(202)
         .refuses(&[400, 401, 403, 404, 409])
         .patient(),
         Endpoint::new(
@@ -56,7 +55,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         .tag("formae")
         .permission("stacks:DestroyStack")
         .query([PROJECT])
-        .answers(200, reference("TargetsReaped"))
+        .returns::<wire::TargetsReaped>(200)
         .refuses(&[400, 401, 403, 409])
         .patient(),
     ]

@@ -4,8 +4,7 @@ use super::{BodyReader, Id, RouteResult, json, page};
 use crate::app::App;
 use crate::caller::Admitted;
 use crate::credential_views::{user as shown, warn_of_ended, warn_of_kept};
-use crate::endpoint::{Endpoint, PAGING};
-use crate::openapi::{page_of, reference};
+use crate::endpoint::Endpoint;
 use crate::peer::{Peer, Source};
 use crate::routing::{delete, get, patch, post, put};
 use crate::{authentication, views};
@@ -13,7 +12,7 @@ use axum::extract::{Request, State};
 use axum::http::StatusCode;
 use axum::response::IntoResponse;
 use formwork_api::{
-    AttachPolicies, ChangePassword, CreateServiceAccount, CreateUser, Credentials, UpdateUser,
+    self as wire, AttachPolicies, ChangePassword, CreateServiceAccount, CreateUser, Credentials, UpdateUser,
 };
 use formwork_control::{Gate, NewUser, Role, UserChange};
 use formwork_secret::Secret;
@@ -23,7 +22,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     all.push(
         Endpoint::new("/users/me", "getCurrentUser", "Get the user of the credential", get(me))
             .tag("users")
-            .answers(200, reference("User"))
+            .returns::<wire::User>(200)
             .refuses(&[401, 404]),
     );
     all.push(
@@ -34,7 +33,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             put(change_password),
         )
         .tag("users")
-        .body(reference("ChangePassword"))
+        .takes::<ChangePassword>()
         .answers_nothing()
         .refuses(&[400, 401, 403, 409, 413, 429]),
     );
@@ -52,14 +51,14 @@ fn public() -> Vec<Endpoint> {
             post(bootstrap),
         )
         .tag("users")
-        .body(reference("Credentials"))
-        .answers(201, reference("User"))
+        .takes::<Credentials>()
+        .returns::<wire::User>(201)
         .refuses(&[400, 401, 403, 409, 413])
         .open(),
         Endpoint::new("/users/login", "loginUser", "Log in", post(login))
             .tag("users")
-            .body(reference("Credentials"))
-            .answers(200, reference("Login"))
+            .takes::<Credentials>()
+            .returns::<wire::Login>(200)
             .refuses(&[400, 401, 403, 413, 429])
             .open(),
     ]
@@ -76,22 +75,19 @@ fn administration() -> Vec<Endpoint> {
     let item = "/users/{user_id}";
     vec![
         route("/users", "createUser", "CreateUser", "Create a user", post(create))
-            .body(reference("CreateUser"))
-            .answers(201, reference("User"))
+            .takes::<CreateUser>()
+            .returns::<wire::User>(201)
             .refuses(&[400, 409, 413]),
         route("/users", "listUsers", "ListUsers", "List users", get(list))
-            .query(PAGING)
-            .answers(200, page_of("User"))
+            .returns_page::<wire::User>()
             .refuses(&[400]),
-        route(item, "getUser", "GetUser", "Get a user", get(show))
-            .answers(200, reference("User"))
-            .refuses(&[404]),
+        route(item, "getUser", "GetUser", "Get a user", get(show)).returns::<wire::User>(200).refuses(&[404]),
         route(item, "deleteUser", "DeleteUser", "Delete a user", delete(destroy))
             .answers_nothing()
             .refuses(&[400, 404]),
         route(item, "updateUser", "UpdateUser", "Set a user's role, password or CI accounts", patch(update))
-            .body(reference("UpdateUser"))
-            .answers(200, reference("User"))
+            .takes::<UpdateUser>()
+            .returns::<wire::User>(200)
             .refuses(&[400, 404, 409, 413]),
         route(
             "/service-accounts",
@@ -100,8 +96,8 @@ fn administration() -> Vec<Endpoint> {
             "Create a service account: a user that only has keys and tokens",
             post(create_service_account),
         )
-        .body(reference("CreateServiceAccount"))
-        .answers(201, reference("User"))
+        .takes::<CreateServiceAccount>()
+        .returns::<wire::User>(201)
         .refuses(&[400, 409, 413]),
         route(
             "/users/{user_id}/policies",
@@ -110,7 +106,7 @@ fn administration() -> Vec<Endpoint> {
             "Attach policies to a user, in place of those attached",
             put(attach),
         )
-        .body(reference("AttachPolicies"))
+        .takes::<AttachPolicies>()
         .answers_nothing()
         .refuses(&[400, 404, 413]),
     ]

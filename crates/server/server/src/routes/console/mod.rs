@@ -9,7 +9,6 @@ use crate::caller::Admitted;
 use crate::cookies::{self, LOGIN};
 use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
-use crate::openapi::reference;
 use crate::peer::{Peer, Source};
 use crate::routing::{get, post};
 use crate::site;
@@ -31,13 +30,13 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     vec![
         route("options", "getConsoleOptions", "List the ways to sign in", get(options))
             .open()
-            .answers(200, reference("ConsoleOptions")),
+            .returns::<wire::ConsoleOptions>(200),
         route("links", "createConsoleLink", "Create a link that signs a browser in", post(link))
-            .answers(201, reference("ConsoleLink"))
+            .returns::<wire::ConsoleLink>(201)
             .refuses(&[400, 401, 403, 429]),
         route("login", "consoleLogin", "Sign a browser in, with a cookie", post(login))
             .open()
-            .body(reference("ConsoleLogin"))
+            .takes::<wire::ConsoleLogin>()
             .answers_nothing()
             .refuses(&[400, 401, 403, 429]),
         route("logout", "consoleLogout", "End the login in a browser's cookie", post(logout))

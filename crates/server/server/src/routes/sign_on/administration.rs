@@ -3,9 +3,9 @@
 use crate::app::App;
 use crate::caller::Admitted;
 use crate::endpoint::{Endpoint, PAGING};
-use crate::openapi::{page_of, reference};
 use crate::routes::{BodyReader, Id, RouteResult, json, page};
 use crate::routing::{MethodHandler, delete, get, patch, post};
+use crate::schema::{page_of, reference};
 use crate::views;
 use axum::extract::Request;
 use axum::http::StatusCode;

@@ -4,7 +4,6 @@ use super::{FORM_BYTES, form, party};
 use crate::app::App;
 use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
-use crate::openapi::reference;
 use crate::peer::Source;
 use crate::routes::{BodyReader, RouteResult, json};
 use crate::routing::post;
@@ -21,7 +20,7 @@ pub(super) fn endpoints() -> Vec<Endpoint> {
     vec![
         Endpoint::new("/auth/device", "startDeviceSignIn", "Begin a CLI's sign-in (RFC 8628)", post(device))
             .tag("auth")
-            .answers(200, reference("DeviceAuthorization"))
+            .returns::<DeviceAuthorization>(200)
             .refuses(&[404, 429])
             .open(),
         Endpoint::new(
@@ -31,8 +30,8 @@ pub(super) fn endpoints() -> Vec<Endpoint> {
             post(token),
         )
         .tag("auth")
-        .body(reference("TokenRequest"))
-        .answers(200, reference("IssuedLogin"))
+        .takes::<TokenRequest>()
+        .returns::<IssuedLogin>(200)
         .refuses(&[400, 404, 413, 429, 503])
         .open(),
     ]
