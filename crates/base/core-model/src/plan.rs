@@ -485,7 +485,8 @@ pub struct CauseLink {
 }
 
 /// The kind of reason that a [`CauseLink`] gives.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
 pub enum CauseKind {
     /// The resource is declared for the first time.
     New,
@@ -501,7 +502,8 @@ pub enum CauseKind {
     Reference,
     /// A reason of the resource that the reference leads to.
     Upstream,
-    /// Any other reason.
+    /// Any other reason, or a kind of a newer server.
+    #[serde(other)]
     Other,
 }
 

@@ -84,6 +84,7 @@ pub use formation::{
     DeleteResult, Formation, FormationResource, FormationRevision, FormationStatus, OperationAccepted,
     ResourceStatus,
 };
+pub use formwork_core_model::CauseKind;
 pub use formwork_http::Proxies;
 pub use generator::{FormaGenerator, GeneratorUser};
 pub use history::{
@@ -109,7 +110,7 @@ pub use plan_details::{
     AwaitedOutput, ChangeDetails, InnerChange, KnownDrift, PlanDetails, PlanPart, PlanRefresh, PlannedHook,
     PropertyChange, SettingChange, WaitingForma,
 };
-pub use plan_effect::{CauseDetails, CauseKind, ChangeEffect, ShownAction};
+pub use plan_effect::{CauseDetails, ChangeEffect, ShownAction};
 pub use progress::{CallProgress, PROGRESS_HEADER, RequestProgress, TargetProgress};
 pub use project::{Project, TraceContentMode};
 pub use purge::{PurgedFormation, SecretOutputPurge};

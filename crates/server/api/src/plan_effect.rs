@@ -1,6 +1,7 @@
 //! The members with which a change describes itself. Like [`ChangeDetails`](crate::ChangeDetails), they are sent in the
 //! object of a [`PlanChange`](crate::PlanChange).
 
+use formwork_core_model::CauseKind;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -134,28 +135,4 @@ pub struct CauseDetails {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>)]
     pub kind: Option<CauseKind>,
-}
-
-/// The kind of reason that a link of a cause gives.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
-pub enum CauseKind {
-    /// The resource is declared for the first time.
-    New,
-    /// The resource's differences cannot be applied in place.
-    Replacement,
-    /// The declaration adds, changes or removes a property.
-    Property,
-    /// The declaration changes something that only the state records.
-    Setting,
-    /// The object was changed or deleted outside Formwork.
-    Drift,
-    /// A property follows a reference whose value may change.
-    Reference,
-    /// A reason of the resource that the reference leads to.
-    Upstream,
-    /// Any other reason, or a kind of a newer server.
-    #[serde(other)]
-    Other,
 }

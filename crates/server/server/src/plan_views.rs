@@ -222,7 +222,7 @@ fn add_details(plan: &mut Json, details: Vec<AddedMembers>) {
 struct AddedMembers {
     details: wire::ChangeDetails,
     effect: wire::ChangeEffect,
-    cause_kinds: Vec<wire::CauseKind>,
+    cause_kinds: Vec<CauseKind>,
 }
 
 impl AddedMembers {
@@ -313,26 +313,13 @@ fn effect(details: &control::ChangeDetails) -> wire::ChangeEffect {
 
 /// The kind of each link in a change's cause. A plan from the store or a file has only the links' texts, so the kinds
 /// are inferred from those.
-fn cause_kinds(change: &control::PlanChange) -> Vec<wire::CauseKind> {
+fn cause_kinds(change: &control::PlanChange) -> Vec<CauseKind> {
     let Some(cause) = &change.cause else { return Vec::new() };
-    let kinds: Option<Vec<_>> = cause.0.iter().map(|link| link.kind.map(cause_kind)).collect();
+    let kinds: Option<Vec<_>> = cause.0.iter().map(|link| link.kind).collect();
     kinds.unwrap_or_else(|| {
         let links = views::cause(cause);
         wire::stored_plans::cause_kinds(&change.logical_id, links.iter().map(|link| link.text.as_str()))
     })
-}
-
-fn cause_kind(kind: CauseKind) -> wire::CauseKind {
-    match kind {
-        CauseKind::New => wire::CauseKind::New,
-        CauseKind::Replacement => wire::CauseKind::Replacement,
-        CauseKind::Property => wire::CauseKind::Property,
-        CauseKind::Setting => wire::CauseKind::Setting,
-        CauseKind::Drift => wire::CauseKind::Drift,
-        CauseKind::Reference => wire::CauseKind::Reference,
-        CauseKind::Upstream => wire::CauseKind::Upstream,
-        CauseKind::Other => wire::CauseKind::Other,
-    }
 }
 
 fn property(change: &control::PropertyChange) -> wire::PropertyChange {
