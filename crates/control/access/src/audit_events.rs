@@ -1,7 +1,7 @@
 //! Searches a project's audit log, and says what each entry means.
 
 use crate::audit_callers::{AuditCaller, Callers};
-use crate::audit_log::{ACTION, AuditEntry, AuditLog, SRN_TYPE};
+use crate::audit_log::{ACTION, AuditLog, SRN_TYPE};
 use crate::authorise::{AccessRequest, check_allowed, project_of};
 use crate::stacks::{APPLY, APPROVE, DESTROY, EMERGENCY, STACK_SRN_TYPE};
 use formwork_core_model::{ErrorCode, ProjectId, Timestamp};
@@ -170,7 +170,7 @@ pub struct AuditEvent {
     /// Its caller.
     pub caller: AuditCaller,
     /// The entry.
-    pub entry: AuditEntry,
+    pub entry: AuditRecord,
 }
 
 /// A page of a search of the audit log.
@@ -227,12 +227,8 @@ impl AuditLog {
                         return Ok(AuditEvents { items, next: Some(position) });
                     }
                     let stack = stack_of(&record).map(str::to_owned);
-                    items.push(AuditEvent {
-                        kind: AuditKind::from_record(&record),
-                        stack,
-                        caller,
-                        entry: record.into(),
-                    });
+                    let kind = AuditKind::from_record(&record);
+                    items.push(AuditEvent { kind, stack, caller, entry: record });
                 }
                 if unsearched == 0 {
                     return Ok(AuditEvents { items, next: None });

@@ -3,7 +3,7 @@
 use crate::Authoriser;
 use crate::authorise::AccessRequest;
 use crate::projects::{project_settings, projects_auditing_reads};
-use formwork_core_model::{Json, ProjectId, Timestamp};
+use formwork_core_model::ProjectId;
 use formwork_iam::Srn;
 use formwork_identity::Principal;
 use formwork_services::error::{ControlError, Refusal};
@@ -16,32 +16,6 @@ pub(crate) const ACTION: &str = "audit:ListAuditEntries";
 pub(crate) const SRN_TYPE: &str = "audit";
 /// The most entries that can be paged through when the logs of several projects are merged.
 const MAX_MERGED_ENTRIES: usize = 1_000;
-
-/// A decision on a write, a refusal, or a read of a secret.
-#[derive(Clone, Debug, PartialEq)]
-pub struct AuditEntry {
-    /// The time of the decision.
-    pub at: Timestamp,
-    /// The caller.
-    pub actor: String,
-    /// The project; `None` for a global resource.
-    pub project_id: Option<ProjectId>,
-    /// The IAM action.
-    pub action: String,
-    /// The object of the action.
-    pub subject: String,
-    /// Whether it was allowed.
-    pub allowed: bool,
-    /// Details: the SRN, the rule that decided, and the outcome.
-    pub detail: Json,
-}
-
-impl From<AuditRecord> for AuditEntry {
-    fn from(record: AuditRecord) -> Self {
-        let AuditRecord { at, actor, project, action, subject, allowed, detail } = record;
-        Self { at, actor, project_id: project, action, subject, allowed, detail }
-    }
-}
 
 /// Lists the entries of the audit log.
 pub struct AuditLog {
@@ -66,17 +40,16 @@ impl AuditLog {
         project: Option<&'a ProjectId>,
         limit: usize,
         offset: usize,
-    ) -> BoxFuture<'a, Result<Page<AuditEntry>, ControlError>> {
+    ) -> BoxFuture<'a, Result<Page<AuditRecord>, ControlError>> {
         Box::pin(async move {
             // Access is checked per project, so that the merged log leaks no entries of a denied project.
-            let page = match self.authoriser.reach(principal, project, ACTION, SRN_TYPE).await?.as_deref() {
+            Ok(match self.authoriser.reach(principal, project, ACTION, SRN_TYPE).await?.as_deref() {
                 // The caller may read every project.
                 None => self.services.reader.audit_log(None, limit, offset).await?,
                 Some([]) => Page { items: Vec::new(), total: 0 },
                 Some([one]) => self.services.reader.audit_log(Some(one), limit, offset).await?,
                 Some(several) => self.merged_log(several, limit, offset).await?,
-            };
-            Ok(Page { items: page.items.into_iter().map(AuditEntry::from).collect(), total: page.total })
+            })
         })
     }
 

@@ -448,11 +448,11 @@ pub(crate) fn role_of(role: wire::UserRole) -> control::Role {
     }
 }
 
-pub(crate) fn audit_entry(entry: control::AuditEntry) -> wire::AuditEntry {
+pub(crate) fn audit_entry(entry: control::AuditRecord) -> wire::AuditEntry {
     wire::AuditEntry {
         at: entry.at.into(),
         actor: entry.actor,
-        project_id: entry.project_id.map(|id| id.to_string()),
+        project_id: entry.project.map(|id| id.to_string()),
         action: entry.action,
         subject: entry.subject,
         allowed: entry.allowed,

@@ -11,7 +11,7 @@ use crate::routing::get;
 use crate::views;
 use axum::http::StatusCode;
 use formwork_api as wire;
-use formwork_control::{AuditEntry, AuditEvent, AuditFilter, AuditKind};
+use formwork_control::{AuditEvent, AuditFilter, AuditKind, AuditRecord};
 use formwork_core_model::Json;
 use serde_json::json;
 
@@ -153,11 +153,11 @@ async fn search(Admitted { app, principal, query }: Admitted) -> RouteResult {
 }
 
 /// Builds the test for an entry from the query's filters, all of which must match.
-fn search_filter(query: &Query) -> Result<impl Fn(&AuditEntry) -> bool, ApiFailure> {
+fn search_filter(query: &Query) -> Result<impl Fn(&AuditRecord) -> bool, ApiFailure> {
     let action = query.text(ACTION.name);
     let from = query.time(FROM.name)?;
     let to = query.time(TO.name)?;
-    Ok(move |entry: &AuditEntry| {
+    Ok(move |entry: &AuditRecord| {
         let srn = entry.detail["srn"].as_str().unwrap_or_default();
         // SOAT's `guardrails:Evaluate` means decisions on tool calls. Formwork's action also covers trial runs of a
         // guardrail, whose entries have no `decision`.
@@ -173,7 +173,7 @@ fn search_filter(query: &Query) -> Result<impl Fn(&AuditEntry) -> bool, ApiFailu
 }
 
 /// An entry as JSON, with SOAT's names for its fields added.
-fn with_soat_names(entry: AuditEntry) -> Json {
+fn with_soat_names(entry: AuditRecord) -> Json {
     let principal_type = match entry.actor.split_once('_') {
         Some(("user", _)) => Some("user"),
         Some(("key", _)) => Some("api_key"),
