@@ -133,9 +133,9 @@ pub use gate::{Gate, Gatekeeper};
 pub use history::{Blame, BlameQuery, BlamedProperty, History, HistoryFilter, PropertySource};
 pub use inventory::{
     DriftReports, ExtractForma, ExtractFormat, ExtractTerraform, ExtractedForma, Extractor, FormaEdge,
-    FormaEdgeKind, FormaGraph, FormaGraphs, FormaNode, FormationDrift, InstanceMetrics, Inventory,
-    InventoryPolicy, InventoryQuery, InventoryResource, InventoryStack, InventoryTarget, Lookups, Monitoring,
-    ProjectDrift, StackDrift, Stats, TerraformObject,
+    FormaEdgeKind, FormaGraph, FormaGraphs, FormaNode, InstanceMetrics, Inventory, InventoryPolicy,
+    InventoryQuery, InventoryResource, InventoryStack, InventoryTarget, Lookups, Monitoring, ProjectDrift,
+    StackDrift, Stats, TerraformObject,
 };
 pub use migration::Migration;
 pub use objects::{Owner, Projects, Resources};

@@ -44,31 +44,6 @@ pub struct ProjectDrift {
     pub busy: Vec<String>,
 }
 
-/// The drift of a formation since its last deploy.
-#[derive(Clone, Debug)]
-pub struct FormationDrift {
-    /// The formation.
-    pub formation: StackId,
-    /// How many objects were compared.
-    pub checked: usize,
-    /// Those that differ or could not be compared, in the order of the template.
-    pub resources: Vec<ResourceDrift>,
-    /// The changes of computed attributes that are not drift.
-    pub computed: Vec<ResourceDrift>,
-}
-
-impl FormationDrift {
-    /// Whether anything is known to differ.
-    pub fn has_drifted(&self) -> bool {
-        !self.resources.iter().all(is_unread)
-    }
-
-    /// Whether an object could not be read.
-    pub fn is_incomplete(&self) -> bool {
-        self.resources.iter().any(is_unread) && Law::Unread.is_enforced()
-    }
-}
-
 /// The drift of a stack since its last apply.
 #[derive(Clone, Debug)]
 pub struct StackDrift {
@@ -192,7 +167,7 @@ impl DriftReports {
         &'a self,
         principal: &'a Principal,
         id: &'a StackId,
-    ) -> BoxFuture<'a, Result<FormationDrift, ControlError>> {
+    ) -> BoxFuture<'a, Result<StackDrift, ControlError>> {
         Box::pin(async move {
             let record = load_formation(&self.services, principal, id).await?;
             let effect = Effect::Formation(Some(id.clone()));
@@ -202,13 +177,7 @@ impl DriftReports {
                 .authorise(principal, &record.project, Purpose::Plan, effect.into())
                 .await?;
             self.pipeline.locks.ensure_idle(caller, &record.id).await?;
-            let found = self.drift_of(caller, &record.project, id, &record.doc.name, None).await?;
-            Ok(FormationDrift {
-                formation: id.clone(),
-                checked: found.checked,
-                resources: found.resources,
-                computed: found.computed,
-            })
+            self.drift_of(caller, &record.project, id, &record.doc.name, None).await
         })
     }
 

@@ -8,7 +8,7 @@ mod lists;
 mod lookups;
 mod stats;
 
-pub use drift::{DriftReports, FormationDrift, ProjectDrift, StackDrift};
+pub use drift::{DriftReports, ProjectDrift, StackDrift};
 pub use extract::{
     ExtractForma, ExtractFormat, ExtractTerraform, ExtractedForma, Extractor, TerraformObject,
 };

@@ -156,10 +156,10 @@ fn origin(drift: &control::ResourceDrift) -> wire::DriftOrigin {
     view
 }
 
-fn view(drift: control::FormationDrift) -> Json {
+fn view(drift: control::StackDrift) -> Json {
     let is_incomplete = drift.is_incomplete();
     let view = wire::FormationDrift {
-        formation_id: drift.formation.to_string(),
+        formation_id: drift.formation.as_ref().map_or_default(ToString::to_string),
         drifted: is_incomplete || drift.has_drifted(),
         checked: drift.checked as u64,
         resources: drift.resources.into_iter().map(resource).collect(),
