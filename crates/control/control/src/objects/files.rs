@@ -2,7 +2,7 @@
 
 use super::Resources;
 use super::resources::{caller, named_project, within};
-use formwork_access::authorise::{self, AccessRequest};
+use formwork_access::authorise::AccessRequest;
 use formwork_access::projects::check_project_exists;
 use formwork_core_model::{Json, ProjectId, TypeName};
 use formwork_iam::{Context, Srn};
@@ -68,10 +68,7 @@ impl Resources {
             let access = self.access(&type_name)?;
             let object = self.resource(principal, &type_name, id).await?;
             let request = access.doing(principal, "DownloadFile", &object);
-            self.authoriser.audit_read(principal, &request, id).await?;
-            if !authorise::may(principal, &request) {
-                return Err(self.resource_missing(&type_name, id).await);
-            }
+            self.check_read(principal, &request, &type_name, id).await?;
             Ok(self.platform.rest_download(within(&object).as_deref(), id).await?)
         })
     }

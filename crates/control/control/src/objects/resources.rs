@@ -197,16 +197,7 @@ impl Resources {
         action: &'a RestAction,
         body: Json,
     ) -> BoxFuture<'a, Result<Json, ControlError>> {
-        Box::pin(async move {
-            let mut attempts = Attempts::new();
-            loop {
-                match self.act_once(principal, type_name, id, action, body.clone()).await {
-                    Err(error) if attempts.should_retry(&error).await => {}
-                    Err(error) => return Err(Attempts::outcome(error, id)),
-                    done => return done,
-                }
-            }
-        })
+        Box::pin(retry_on_conflict(id, move || self.act_once(principal, type_name, id, action, body.clone())))
     }
 
     /// One attempt at an action. A denied read looks like a missing resource; a write is authorised again in its
@@ -228,10 +219,7 @@ impl Resources {
         let caller = caller(principal);
         let within = within(&object);
         if action.method == ActionMethod::Get {
-            self.authoriser.audit_read(principal, &request, id).await?;
-            if !authorise::may(principal, &request) {
-                return Err(self.resource_missing(type_name, id).await);
-            }
+            self.check_read(principal, &request, type_name, id).await?;
             return Ok(self
                 .platform
                 .rest_act(&caller, type_name, within.as_deref(), id, action, body)
@@ -262,10 +250,7 @@ impl Resources {
             let access = self.access(type_name)?;
             let object = self.resource(principal, type_name, id).await?;
             let request = access.doing(principal, action.operation, &object);
-            self.authoriser.audit_read(principal, &request, id).await?;
-            if !authorise::may(principal, &request) {
-                return Err(self.resource_missing(type_name, id).await);
-            }
+            self.check_read(principal, &request, type_name, id).await?;
             let items = self.access(&listed.type_name.into())?;
             let reads_all = object
                 .project
@@ -301,10 +286,7 @@ impl Resources {
             }
             let object = self.resource(principal, type_name, id).await?;
             let request = access.getting(principal, &object);
-            self.authoriser.audit_read(principal, &request, id).await?;
-            if !authorise::may(principal, &request) {
-                return Err(self.resource_missing(type_name, id).await);
-            }
+            self.check_read(principal, &request, type_name, id).await?;
             Ok(self.platform.rest_get(type_name, within(&object).as_deref(), id).await?)
         })
     }
@@ -367,16 +349,7 @@ impl Resources {
         id: &'a str,
         body: Json,
     ) -> BoxFuture<'a, Result<Json, ControlError>> {
-        Box::pin(async move {
-            let mut attempts = Attempts::new();
-            loop {
-                match self.change_once(principal, type_name, id, body.clone()).await {
-                    Err(error) if attempts.should_retry(&error).await => {}
-                    Err(error) => return Err(Attempts::outcome(error, id)),
-                    done => return done,
-                }
-            }
-        })
+        Box::pin(retry_on_conflict(id, move || self.change_once(principal, type_name, id, body.clone())))
     }
 
     /// One attempt at an update. It fails with a version conflict if the object changes after it was authorised.
@@ -414,16 +387,7 @@ impl Resources {
         id: &'a str,
         force: bool,
     ) -> BoxFuture<'a, Result<(), ControlError>> {
-        Box::pin(async move {
-            let mut attempts = Attempts::new();
-            loop {
-                match self.delete_once(principal, type_name, id, force).await {
-                    Err(error) if attempts.should_retry(&error).await => {}
-                    Err(error) => return Err(Attempts::outcome(error, id)),
-                    done => return done,
-                }
-            }
-        })
+        Box::pin(retry_on_conflict(id, move || self.delete_once(principal, type_name, id, force)))
     }
 
     /// One attempt at a delete, after checking the permission and that no approval is needed.
@@ -462,6 +426,22 @@ impl Resources {
         match in_reach {
             Some(object) => Ok(object),
             None => Err(self.resource_missing(type_name, id).await),
+        }
+    }
+
+    /// Audits a read of an object. A caller who may not read it is told that it does not exist.
+    pub(super) async fn check_read(
+        &self,
+        principal: &Principal,
+        request: &AccessRequest<'_>,
+        type_name: &TypeName,
+        id: &str,
+    ) -> Result<(), ControlError> {
+        self.authoriser.audit_read(principal, request, id).await?;
+        if authorise::may(principal, request) {
+            Ok(())
+        } else {
+            Err(self.resource_missing(type_name, id).await)
         }
     }
 
@@ -534,41 +514,30 @@ struct AuditedPlatform {
     record: AuditRecord,
 }
 
-/// The retry state of a write. An access decision holds for one version of the object, so after a concurrent
-/// change the write is authorised and tried again, following a random pause.
-struct Attempts {
-    began: Instant,
-    count: u32,
-}
-
-impl Attempts {
-    fn new() -> Self {
-        Self { began: Instant::now(), count: 0 }
-    }
-
-    /// Returns whether to retry. If so, it first waits for the back-off.
-    async fn should_retry(&mut self, error: &ControlError) -> bool {
-        if error.code != ErrorCode::VersionConflict || self.began.elapsed() >= RETRY_TIMEOUT {
-            return false;
+/// Runs a write of the object `id`. An access decision holds for one version of the object, so after a concurrent change
+/// the write is authorised and tried again, following a random pause. The caller specified no version, so a conflict that
+/// lasts is reported as contention.
+async fn retry_on_conflict<T, F>(id: &str, write: impl Fn() -> F) -> Result<T, ControlError>
+where
+    F: Future<Output = Result<T, ControlError>>,
+{
+    let began = Instant::now();
+    for retries in 0.. {
+        match write().await {
+            Err(error) if error.code == ErrorCode::VersionConflict => {}
+            outcome => return outcome,
         }
-        let longest = BACKOFF.delay_millis(self.count);
-        self.count += 1;
-        let pause = Duration::from_millis(rand::rng().random_range(0..=longest));
-        formwork_services::log::retry("a write of an object", error.code, pause);
+        if began.elapsed() >= RETRY_TIMEOUT {
+            break;
+        }
+        let pause = Duration::from_millis(rand::rng().random_range(0..=BACKOFF.delay_millis(retries)));
+        formwork_services::log::retry("a write of an object", ErrorCode::VersionConflict, pause);
         tokio::time::sleep(pause).await;
-        true
     }
-
-    /// The final error. The caller specified no version, so a version conflict is reported as contention.
-    fn outcome(error: ControlError, id: &str) -> ControlError {
-        if error.code != ErrorCode::VersionConflict {
-            return error;
-        }
-        let message = format!(
-            "Nothing was changed: other requests kept changing '{id}' at the same time. Try again later."
-        );
-        ControlError::new(ErrorCode::WriteContended, message)
-    }
+    let message = format!(
+        "Nothing was changed: other requests kept changing '{id}' at the same time. Try again later."
+    );
+    Err(ControlError::new(ErrorCode::WriteContended, message))
 }
 
 /// Takes `project_id` out of a body.
