@@ -50,6 +50,21 @@ fn relaxed(stack: &str, from: Requirement, asked: Requirement) -> Result<Require
     Ok(Requirement { allow_self, covers, allow_own_updates, ..from }.with_approvers(approvers))
 }
 
+/// The first way in which `new` is weaker than `old`, and the flag of `formwork review lift` that asks for it.
+fn weakening(old: Requirement, new: Requirement) -> Option<(&'static str, String)> {
+    if new.approvers() < old.approvers() {
+        Some(("Lowering the number of approvers", format!("--approvers {}", new.approvers())))
+    } else if new.allow_self && !old.allow_self {
+        Some(("Allowing self-approval", "--allow-self".to_owned()))
+    } else if new.is_narrow() && !old.is_narrow() {
+        Some(("Narrowing a requirement", "--covers objects".to_owned()))
+    } else if new.allows_own_updates() && !old.allows_own_updates() {
+        Some(("Leaving updates to other stacks", "--allow-own-updates".to_owned()))
+    } else {
+        None
+    }
+}
+
 /// Describes a requirement as a JSON string, such as "by 2 other people".
 fn in_words(requirement: Requirement) -> Json {
     let people = match (requirement.approvers(), requirement.allow_self) {
@@ -183,33 +198,20 @@ impl Reviews {
             let requirement =
                 Requirement { covers, allow_own_updates, ..requirement }.with_approvers(approvers);
             match required.stacks.insert(stack.to_owned(), requirement) {
-                Some(old) if approvers < old.approvers() => {
+                Some(old) if let Some((change, flag)) = weakening(old, requirement) => {
+                    let stacks = BTreeSet::from([stack.to_owned()]);
+                    let refused = RefusedChange {
+                        project: &project,
+                        action: APPROVE,
+                        stacks: &stacks,
+                        subjects: vec![stack],
+                    };
+                    self.pipeline.approvals.audit_refusal(principal, refused).await?;
                     let message = format!(
-                        "Lowering the number of approvers needs approval. Run `formwork review lift --stack {} --approvers {approvers}`.",
+                        "{change} needs approval. Run `formwork review lift --stack {} {flag}`.",
                         formwork_rules::shell_word(stack)
                     );
-                    return Err(self.refuse_weakening(principal, &project, stack, message).await?);
-                }
-                Some(old) if requirement.allow_self && !old.allow_self => {
-                    let message = format!(
-                        "Allowing self-approval needs approval. Run `formwork review lift --stack {} --allow-self`.",
-                        formwork_rules::shell_word(stack)
-                    );
-                    return Err(self.refuse_weakening(principal, &project, stack, message).await?);
-                }
-                Some(old) if requirement.is_narrow() && !old.is_narrow() => {
-                    let message = format!(
-                        "Narrowing a requirement needs approval. Run `formwork review lift --stack {} --covers objects`.",
-                        formwork_rules::shell_word(stack)
-                    );
-                    return Err(self.refuse_weakening(principal, &project, stack, message).await?);
-                }
-                Some(old) if requirement.allows_own_updates() && !old.allows_own_updates() => {
-                    let message = format!(
-                        "Leaving updates to other stacks needs approval. Run `formwork review lift --stack {} --allow-own-updates`.",
-                        formwork_rules::shell_word(stack)
-                    );
-                    return Err(self.refuse_weakening(principal, &project, stack, message).await?);
+                    return Err(ControlError::new(ErrorCode::ApprovalRequired, message));
                 }
                 // A misspelled name would protect nothing.
                 None if !self.pipeline.approvals.has_stack(&project, stack).await? => {
@@ -245,20 +247,6 @@ impl Reviews {
                 (shortage, sharing) => shortage.or(sharing),
             })
         })
-    }
-
-    /// The audited error for a request that would weaken a requirement.
-    async fn refuse_weakening(
-        &self,
-        principal: &Principal,
-        project: &ProjectId,
-        stack: &str,
-        message: String,
-    ) -> Result<ControlError, ControlError> {
-        let stacks = BTreeSet::from([stack.to_owned()]);
-        let refused = RefusedChange { project, action: APPROVE, stacks: &stacks, subjects: vec![stack] };
-        self.pipeline.approvals.audit_refusal(principal, refused).await?;
-        Ok(ControlError::new(ErrorCode::ApprovalRequired, message))
     }
 
     /// Plans the lift of a requirement, as a plan without steps whose only change is that setting.
