@@ -159,8 +159,13 @@ impl IdentityProviders {
         change: ProviderChange,
     ) -> BoxFuture<'a, Result<Provider, ControlError>> {
         Box::pin(async move {
-            let (permit, Provider { id, mut doc, original, .. }) =
-                self.authorise_and_load(principal, "UpdateIdentityProvider", id).await?;
+            // The permission is checked on the id, even if the caller gave the name, and before a missing record is
+            // reported.
+            let found = provider(&*self.services.reader, id).await;
+            let id = found.as_ref().map_or(id, |stored| &stored.id);
+            let permit =
+                self.authoriser.permit(principal, &access_request("UpdateIdentityProvider", id), id).await?;
+            let Provider { id, mut doc, original, .. } = found?;
             doc.name = name.unwrap_or(doc.name);
             self.save(permit, &id, Some(original), doc, change).await
         })
@@ -203,20 +208,6 @@ impl IdentityProviders {
             self.store.domain(None, None, job).await?;
             Ok(())
         })
-    }
-
-    /// Authorises an operation on a provider, and loads the provider. The permission is checked on the id, even if the
-    /// caller gave the name, and before a missing provider is reported.
-    async fn authorise_and_load(
-        &self,
-        principal: &Principal,
-        operation: &str,
-        id: &str,
-    ) -> Result<(Permit, Provider), ControlError> {
-        let found = provider(&*self.services.reader, id).await;
-        let id = found.as_ref().map_or(id, |stored| &stored.id);
-        let permit = self.authoriser.permit(principal, &access_request(operation, id), id).await?;
-        Ok((permit, found?))
     }
 
     /// Applies `change`, and stores and audits the provider. `original` is `None` for a new one.

@@ -131,8 +131,13 @@ impl SignOnRules {
         change: RuleChange,
     ) -> BoxFuture<'a, Result<Rule, ControlError>> {
         Box::pin(async move {
-            let (permit, Rule { id, doc, original, .. }) =
-                self.authorise_and_load(principal, "UpdateSignOnRule", id).await?;
+            // The permission is checked on the id, even if the caller gave the name, and before a missing record is
+            // reported.
+            let found = self.rule(id).await;
+            let id = found.as_ref().map_or(id, |stored| &stored.id);
+            let permit =
+                self.authoriser.permit(principal, &access_request("UpdateSignOnRule", id), id).await?;
+            let Rule { id, doc, original, .. } = found?;
             self.save(permit, &id, Some(original), doc, change).await
         })
     }
@@ -168,20 +173,6 @@ impl SignOnRules {
     async fn rule(&self, id: &str) -> Result<Rule, ControlError> {
         let found = RuleDoc::decode_found(named(&*self.services.reader, RULE, id).await?)?;
         found.ok_or_else(|| ControlError::not_found("Sign-on rule", id))
-    }
-
-    /// Authorises an operation on a rule, and loads the rule. The permission is checked on the id, even if the caller
-    /// gave the name, and before a missing rule is reported.
-    async fn authorise_and_load(
-        &self,
-        principal: &Principal,
-        operation: &str,
-        id: &str,
-    ) -> Result<(Permit, Rule), ControlError> {
-        let found = self.rule(id).await;
-        let id = found.as_ref().map_or(id, |rule| &rule.id);
-        let permit = self.authoriser.permit(principal, &access_request(operation, id), id).await?;
-        Ok((permit, found?))
     }
 
     /// Applies `change`, and validates, stores and audits the rule. `original` is `None` for a new one.
