@@ -50,6 +50,26 @@ struct Connection {
     parser: Parser,
 }
 
+impl Connection {
+    /// The next event; `None` once the server has closed the connection.
+    async fn next(&mut self, endpoint: &str) -> Result<Option<Event>, TransportError> {
+        loop {
+            if let Some(event) = self.parser.complete.pop_front() {
+                return Ok(Some(event));
+            }
+            let frame = tokio::time::timeout(SILENCE, self.body.frame()).await;
+            let Some(frame) = frame.map_err(|_| TransportError::Timeout { after: SILENCE })? else {
+                return Ok(None);
+            };
+            let frame =
+                frame.map_err(|source| TransportError::Broken { endpoint: endpoint.to_owned(), source })?;
+            if let Ok(data) = frame.into_data() {
+                self.parser.push(&data)?;
+            }
+        }
+    }
+}
+
 impl Client {
     /// Follows an operation from after a cursor (0: from its beginning) to its end. A connection
     /// that breaks is opened again where it broke off.
@@ -94,21 +114,7 @@ impl Events {
     /// # Errors
     /// The connection broke, or was silent for too long.
     pub async fn next(&mut self) -> Result<Option<String>, TransportError> {
-        let Connection { body, parser } = &mut self.connection;
-        loop {
-            if let Some(event) = parser.complete.pop_front() {
-                return Ok(Some(event.data));
-            }
-            let frame = tokio::time::timeout(SILENCE, body.frame()).await;
-            let Some(frame) = frame.map_err(|_| TransportError::Timeout { after: SILENCE })? else {
-                return Ok(None);
-            };
-            let frame =
-                frame.map_err(|source| TransportError::Broken { endpoint: self.endpoint.clone(), source })?;
-            if let Ok(data) = frame.into_data() {
-                parser.push(&data)?;
-            }
-        }
+        Ok(self.connection.next(&self.endpoint).await?.map(|event| event.data))
     }
 }
 
@@ -155,42 +161,26 @@ impl OperationStream {
             Some(connection) => connection,
             none => none.insert(open(&self.client, &self.operation, self.after).await?),
         };
-        loop {
-            while let Some(event) = connection.parser.complete.pop_front() {
-                let Some(item) = stream_item(&event)? else { continue };
-                match &item {
-                    // Skip the events that the server sends again after a reconnect.
-                    StreamItem::Event(event) if event.sequence <= self.after => continue,
-                    StreamItem::Event(event) => {
-                        self.after = event.sequence;
-                        self.failures = 0;
-                    }
-                    StreamItem::Waiting(_) => self.failures = 0,
-                    StreamItem::End(_) => self.ended = true,
+        while let Some(event) = connection.next(&self.client.authority).await? {
+            let Some(item) = stream_item(&event)? else { continue };
+            match &item {
+                // Skip the events that the server sends again after a reconnect.
+                StreamItem::Event(event) if event.sequence <= self.after => continue,
+                StreamItem::Event(event) => {
+                    self.after = event.sequence;
+                    self.failures = 0;
                 }
-                return Ok(Some(item));
+                StreamItem::Waiting(_) => self.failures = 0,
+                StreamItem::End(_) => self.ended = true,
             }
-            let frame = tokio::time::timeout(SILENCE, connection.body.frame()).await;
-            match frame.map_err(|_| TransportError::Timeout { after: SILENCE })? {
-                None => {
-                    // There was no `end` event: the server is stopping, or limits how long streams last.
-                    self.failures += 1;
-                    if self.failures >= ATTEMPTS {
-                        return Err(TransportError::Stream.into());
-                    }
-                    return Ok(None);
-                }
-                Some(Err(source)) => {
-                    let endpoint = self.client.authority.clone();
-                    return Err(TransportError::Broken { endpoint, source }.into());
-                }
-                Some(Ok(frame)) => {
-                    if let Ok(data) = frame.into_data() {
-                        connection.parser.push(&data)?;
-                    }
-                }
-            }
+            return Ok(Some(item));
         }
+        // There was no `end` event: the server is stopping, or limits how long streams last.
+        self.failures += 1;
+        if self.failures >= ATTEMPTS {
+            return Err(TransportError::Stream.into());
+        }
+        Ok(None)
     }
 }
 
