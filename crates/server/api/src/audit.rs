@@ -8,7 +8,6 @@ use utoipa::ToSchema;
 
 /// A page of the audit entries that match a filter, newest first.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct AuditEvents {
     /// The entries. One request searches 10,000, so a page can be short or empty and still have a `next`.
     pub data: Vec<AuditEvent>,
@@ -19,7 +18,6 @@ pub struct AuditEvents {
 
 /// An audit entry with its meaning and the name of its caller.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct AuditEvent {
     /// `apply`, `destroy`, `cancel`, `submit`, `approve`, `reject`, `withdraw`, `require`, `lift`, `unapproved` (a change that was
     /// refused for lack of approval), `emergency` or `other`.
@@ -33,16 +31,8 @@ pub struct AuditEvent {
     pub entry: AuditEntry,
 }
 
-impl AuditEvent {
-    /// An entry of this kind, without a stack or a known caller.
-    pub fn new(kind: &str, entry: AuditEntry) -> Self {
-        Self { kind: kind.to_owned(), stack: None, caller: AuditCaller::default(), entry }
-    }
-}
-
 /// The caller of an audit entry, as far as the reader may know it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct AuditCaller {
     /// `user`, `job`, `api_key`, `token`, `admin_token` or `stack_policy`. Absent if it was deleted, or is confined to
     /// another project.

@@ -16,7 +16,6 @@ pub struct ConsoleOptions {
 
 /// An identity provider for people.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct ConsoleProvider {
     /// Its name.
     pub name: String,
@@ -26,7 +25,6 @@ pub struct ConsoleProvider {
 
 /// A name and a password, or else the code of a link.
 #[derive(Clone, Default, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct ConsoleLogin {
     /// The user's name.
     #[serde(default, skip_serializing_if = "Option::is_none")]

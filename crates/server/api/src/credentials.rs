@@ -7,7 +7,6 @@ use utoipa::ToSchema;
 
 /// Further members of a [`User`]. Deserialize the same JSON object into this type to read them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct UserDetails {
     /// Whether it is a service account, which cannot log in.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -28,7 +27,6 @@ pub struct UserDetails {
 
 /// Further members of a [`Token`](crate::Token). Deserialize the same JSON object into this type to read them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct TokenDetails {
     /// `active`, or why it does not work: `expired`, `orphaned` or `suspended`.
     #[serde(default)]
@@ -49,7 +47,6 @@ pub struct TokenDetails {
 
 /// A [`CreateToken`](crate::CreateToken) with all its members.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct IssueToken {
     /// Its purpose.
     #[schema(min_length = 1, max_length = 255)]
@@ -67,7 +64,6 @@ pub struct IssueToken {
 
 /// A service account to create.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct CreateServiceAccount {
     /// Its name, unique among users.
     #[schema(min_length = 1, max_length = 64)]
@@ -79,7 +75,6 @@ pub struct CreateServiceAccount {
 
 /// Changes to a user. An absent field is unchanged. A new role or password ends the user's logins.
 #[derive(Clone, Default, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct UpdateUser {
     /// The role.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -106,7 +101,6 @@ pub struct ChangePassword {
 
 /// A login, without its token.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct LoginEntry {
     /// Public id.
     pub id: String,

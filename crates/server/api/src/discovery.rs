@@ -8,7 +8,6 @@ use utoipa::ToSchema;
 
 /// The member that the result of a discovery has gained. It is sent in the same object.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct ScannedTargets {
     /// The extent of the scan of each target.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -40,7 +39,6 @@ pub struct ScannedTarget {
 
 /// The objects of one kind that a plugin cannot manage.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct UnsupportedObjects {
     /// A noun, such as `view`.
     pub kind: String,

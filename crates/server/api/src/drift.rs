@@ -51,7 +51,6 @@ pub struct ProjectDrift {
 
 /// The member that the reports of drift checks, syncs and discoveries have gained. It is sent in the same object.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct Coverage {
     /// Whether something that was to be checked was not read. Absent if everything was.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -60,7 +59,6 @@ pub struct Coverage {
 
 /// The member of the drift of a stack or a formation that is only information. It is sent in the same object.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct ComputedChanges {
     /// The changes of computed attributes that are not drift.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -69,7 +67,6 @@ pub struct ComputedChanges {
 
 /// The member that the graph of a forma has if `last_sync` was asked for.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct LastSync {
     /// The declared resources that had drifted at the last sync, or that their schemas say an apply would replace.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -78,7 +75,6 @@ pub struct LastSync {
 
 /// A declared resource that differs from its stored state.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 #[schema(as = Divergence)]
 pub struct ResourceDiff {
     /// Its stack.
@@ -214,7 +210,6 @@ pub struct ResourceDrift {
 
 /// The member that a resource in a stack's drift report has if it was patched. It is sent in the same object.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct DriftOrigin {
     /// The patches that the stack's source lacks.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -223,7 +218,6 @@ pub struct DriftOrigin {
 
 /// The part of a resource's drift that patches have made.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct PatchOrigin {
     /// Whether a patch created or adopted the object.
     pub created: bool,
@@ -235,7 +229,6 @@ pub struct PatchOrigin {
 
 /// The operation of a patch.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct AppliedPatch {
     /// Its id.
     pub operation_id: String,
@@ -243,13 +236,6 @@ pub struct AppliedPatch {
     pub author: String,
     /// When it started.
     pub at: Time,
-}
-
-impl AppliedPatch {
-    /// The patch that an author applied at a time.
-    pub fn new(operation_id: String, author: String, at: Time) -> Self {
-        Self { operation_id, author, at }
-    }
 }
 
 /// The result of reading an object.

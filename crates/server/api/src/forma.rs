@@ -283,7 +283,6 @@ pub struct ExtractedForma {
 
 /// An extracted forma, and the versions of providers that it is written for.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct ExtractAnswer {
     /// The forma.
     #[serde(flatten)]
@@ -291,13 +290,6 @@ pub struct ExtractAnswer {
     /// The version of each of its packages whose provider is installed in several.
     #[serde(default, skip_serializing_if = "std::collections::BTreeMap::is_empty")]
     pub provider_versions: std::collections::BTreeMap<String, String>,
-}
-
-impl ExtractAnswer {
-    /// An answer with these members.
-    pub fn new(forma: ExtractedForma, provider_versions: std::collections::BTreeMap<String, String>) -> Self {
-        Self { forma, provider_versions }
-    }
 }
 
 /// A file of a forma.

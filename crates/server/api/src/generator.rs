@@ -7,7 +7,6 @@ use utoipa::ToSchema;
 /// A generator of secrets, without its value.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
-#[non_exhaustive]
 pub struct FormaGenerator {
     /// Its stack.
     pub stack: String,
@@ -33,7 +32,6 @@ pub struct FormaGenerator {
 /// A resource or a target that has a generator's value.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
-#[non_exhaustive]
 pub struct GeneratorUser {
     /// Its stack; `$targets` for a target.
     pub stack: String,

@@ -143,7 +143,6 @@ pub struct BlamedProperty {
 
 /// An operation that set a property.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct BlamedOperation {
     /// Its id.
     pub id: String,

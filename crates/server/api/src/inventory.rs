@@ -10,7 +10,6 @@ use utoipa::ToSchema;
 /// A resource, and the result of its last sync for a caller who may plan its stack.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
-#[non_exhaustive]
 pub struct ListedResource {
     /// The resource, as last applied or discovered.
     #[serde(flatten)]
@@ -21,13 +20,6 @@ pub struct ListedResource {
     /// The time of its last recorded read. For a deleted object, that is when a sync first missed it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub read_at: Option<Time>,
-}
-
-impl ListedResource {
-    /// A resource that no sync has read.
-    pub fn new(resource: FormaResource) -> Self {
-        Self { resource, drift: None, read_at: None }
-    }
 }
 
 /// The numbers of objects in a project.
@@ -62,7 +54,6 @@ pub const ENVIRONMENT_HEADER: &str = "formwork-environment";
 /// A version of a provider that stacks or formations use.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
-#[non_exhaustive]
 pub struct ProviderUse {
     /// The name of the provider's plugin.
     pub plugin: String,

@@ -60,7 +60,6 @@ pub struct LookupAnswer {
 
 /// The member that the result of a command has, in place of all others, if `planned_outputs` was asked for.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct PlannedOutputsAnswer {
     /// The outputs that the plan gives its stacks. The result then has no other member.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -85,7 +84,6 @@ pub struct PlannedOutputs {
 
 /// A lookup as a stack was last applied with it.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct RecordedLookup {
     /// The stack's label.
     pub stack: String,
@@ -96,7 +94,6 @@ pub struct RecordedLookup {
 /// A lookup with its values. In `arguments` and `values`, `{"$secret": 0}` is a secret, and every other key that begins
 /// with `$` has had one more `$` put in front.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct Lookup {
     /// `data`, `stack` or `formation`.
     pub kind: String,

@@ -6,7 +6,6 @@ use utoipa::ToSchema;
 
 /// The stacks and formations of a project.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct Overview {
     /// Those that the caller may see, by name.
     pub stacks: Vec<StackOverview>,
@@ -26,7 +25,6 @@ pub struct Overview {
 
 /// The name of a stack or a formation.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct StackName {
     /// Its name.
     pub name: String,
@@ -75,7 +73,6 @@ pub struct StackOverview {
 
 /// The latest operation of a stack.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct LastOperation {
     /// Its id.
     pub id: String,
@@ -89,7 +86,6 @@ pub struct LastOperation {
 
 /// A resource in a list, without its properties.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct ResourceOverview {
     /// Its entry in the state.
     #[serde(flatten)]
@@ -102,7 +98,6 @@ pub struct ResourceOverview {
 
 /// The references between resources in the state.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct StateGraph {
     /// At most 200 resources or types, unless all resources were asked for.
     pub nodes: Vec<StateGraphNode>,
@@ -114,7 +109,6 @@ pub struct StateGraph {
 
 /// A resource, with the id `STACK/TYPE/LABEL`; or all resources of a type, with the id `STACK/TYPE`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct StateGraphNode {
     /// Its names.
     #[serde(flatten)]
@@ -129,10 +123,4 @@ pub struct StateGraphNode {
     /// For a resource: whether its last step failed.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub failed: bool,
-}
-
-impl From<GraphNode> for StateGraphNode {
-    fn from(node: GraphNode) -> Self {
-        Self { node, count: None, drift: None, failed: false }
-    }
 }

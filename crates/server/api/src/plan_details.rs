@@ -48,7 +48,6 @@ pub struct PlanDetails {
 
 /// One of the formae that are planned together.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct PlanPart {
     /// Its file.
     pub source: String,
@@ -73,7 +72,6 @@ pub struct WaitingForma {
 
 /// An output that a forma waits for.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct AwaitedOutput {
     /// The stack, or the file of a waiting forma whose stacks are not known.
     pub stack: String,
@@ -87,7 +85,6 @@ pub struct AwaitedOutput {
 
 /// A job that a change runs.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct PlannedHook {
     /// The occasion, such as `pre-upgrade`.
     pub event: String,
@@ -165,7 +162,6 @@ pub struct ChangeDetails {
 
 /// The change of one object of a Terraform module.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct InnerChange {
     /// Its address in the module, such as `aws_subnet.private[0]`.
     pub address: String,
@@ -193,7 +189,6 @@ pub struct InnerChange {
 /// are equal secrets), `{"$unknown": [references]}` is known only during the apply, and every other key that begins
 /// with `$` has had one more `$` put in front.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct PropertyChange {
     /// The property's name.
     pub name: String,
@@ -223,7 +218,6 @@ pub struct PropertyChange {
 
 /// A setting that a plan adds, changes or removes.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct SettingChange {
     /// `policy`, `description`, `safeguard`, `output` or `place`.
     pub kind: String,
@@ -349,7 +343,6 @@ pub struct PlanRefresh {
 
 /// The drift that the last sync found in a resource.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct KnownDrift {
     /// The name of its stack or formation.
     pub stack: String,

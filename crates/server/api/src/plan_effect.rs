@@ -7,7 +7,6 @@ use utoipa::ToSchema;
 
 /// The effect of a change, as the server has judged it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct ChangeEffect {
     /// The action to show: `create`, `adopt`, `overwrite` (an adoption that changes the object), `update`, `replace`,
     /// `move`, `delete`, `forget`, `replace-cleanup`, `replace-retained`, `record` (only the state is brought up to date),
@@ -128,7 +127,6 @@ impl From<ShownAction> for String {
 
 /// Further members of a link of a change's cause.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct CauseDetails {
     /// In a change, the kind of reason: `new`, `replacement`, `property`, `setting`, `drift`, `reference`, `upstream` (a
     /// reason of the resource that the reference leads to) or `other`. A newer server may have others.

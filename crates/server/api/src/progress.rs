@@ -11,7 +11,6 @@ pub const PROGRESS_HEADER: &str = "formwork-progress";
 /// The record of a request.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct RequestProgress {
     /// The present phase: `loading_state`, `connecting`, `reading`, `asking`, `planning`, `checking`, `starting` or
     /// `other`. A later version may have more.
@@ -27,7 +26,6 @@ pub struct RequestProgress {
 /// A request's calls of one kind.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct CallProgress {
     /// The number of finished calls.
     pub done: u32,
@@ -40,7 +38,6 @@ pub struct CallProgress {
 /// A request's calls of one kind to one target.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct TargetProgress {
     /// The target's name, cut after 64 bytes.
     pub name: String,

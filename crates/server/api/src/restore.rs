@@ -6,7 +6,6 @@ use utoipa::ToSchema;
 
 /// Further members of an operation.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct OperationDetails {
     /// Of an apply that has failed with `on_failure=restore`: its restore.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -15,7 +14,6 @@ pub struct OperationDetails {
 
 /// The account of a failed apply's restore.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct RestoreReport {
     /// `pending` or `running`; then `restored`, `incomplete` or `skipped`.
     pub status: String,
@@ -32,7 +30,6 @@ pub struct RestoreReport {
 
 /// The fate of one resource in a restore.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct RestoredResource {
     /// The name of its stack.
     pub stack: String,

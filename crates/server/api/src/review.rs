@@ -11,7 +11,6 @@ use utoipa::ToSchema;
 
 /// A request for a review. It has exactly one change; the `simulate` and `plan_hash` in that are ignored.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct SubmitReview {
     /// The apply of a forma, or a destroy.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -55,7 +54,6 @@ pub struct SubmitReview {
 
 /// The answer to a submission with `unchanged`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct SupersededReviews {
     /// The ids of the reviews that it has outdated.
     pub supersedes: Vec<String>,
@@ -169,7 +167,6 @@ pub struct Review {
 
 /// One person's approval of a review.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct ReviewApproval {
     /// The approver's name.
     pub by: String,
@@ -182,7 +179,6 @@ pub struct ReviewApproval {
 
 /// The approval or rejection of a review.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct DecideReview {
     /// A comment of up to 2,000 characters.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -27,7 +27,6 @@ pub fn accepts_project_rules(method: &str, path: &str) -> bool {
 
 /// The extent to which rules have checked a plan.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct RuleChecks {
     /// The number of rules: the stored ones, and those of the request's project.
     pub rules: usize,
@@ -37,7 +36,6 @@ pub struct RuleChecks {
 
 /// A rule to store.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct StoreRule {
     /// The project; the default one if not given.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -71,7 +69,6 @@ pub struct Rule {
 
 /// A rule to run over past plans.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct TestRule {
     /// The project; the default one if not given.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -87,7 +84,6 @@ pub struct TestRule {
 
 /// The effect that a rule would have had on the operations whose plans the caller may see.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct RuleTest {
     /// The rule's name.
     pub name: String,
@@ -112,7 +108,6 @@ pub struct RuleTest {
 
 /// An operation that a rule would have stopped or warned of.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct TestedOperation {
     /// Its id.
     pub operation_id: String,

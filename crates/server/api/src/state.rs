@@ -42,7 +42,6 @@ pub struct StateEntry {
 
 /// One object of a Terraform root or module call.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct StateObject {
     /// Its address there, such as `aws_subnet.private[0]`.
     pub address: String,

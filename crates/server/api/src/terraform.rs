@@ -69,7 +69,6 @@ impl fmt::Debug for TerraformResource {
 
 /// The member that the result of a command has if `terraform_plan` was asked for. It is sent in the same object.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct TerraformPlan {
     /// The plan in the format of `terraform show -json`, without secrets. Its member `formwork` lists what it leaves out.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -79,7 +78,6 @@ pub struct TerraformPlan {
 
 /// A stack as a Terraform configuration with its state.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct TerraformExport {
     /// The files to write.
     pub files: Vec<ExportFile>,
@@ -96,7 +94,6 @@ pub struct TerraformExport {
 
 /// A file of an export.
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct ExportFile {
     /// Its relative path.
     pub path: String,
@@ -119,7 +116,6 @@ impl fmt::Debug for ExportFile {
 
 /// A file or directory to copy into an export.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct ExportCopy {
     /// Its path, which may be relative to the directory in which the stack is applied.
     pub from: String,

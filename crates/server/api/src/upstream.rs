@@ -6,7 +6,6 @@ use utoipa::ToSchema;
 
 /// A stack outside a plan that uses values which the plan changes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct StackUser {
     /// Its name. Absent for those that the caller may not see.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -24,7 +23,6 @@ pub struct StackUser {
 
 /// The members of the drift of a stack that is behind. They are sent in the same object.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct Behind {
     /// The upstreams that have changed a value since the stack was applied with it. Any makes `drifted` true.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -39,7 +37,6 @@ pub struct Behind {
 
 /// A stack or a formation that another stack is behind.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct ChangedUpstream {
     /// Its name. Absent if the caller may not see it.
     #[serde(default, skip_serializing_if = "Option::is_none")]

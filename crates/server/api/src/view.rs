@@ -26,7 +26,6 @@ pub fn decode<T: DeserializeOwned>(body: &Json) -> Result<T, TransportError> {
 
 /// A [`PlanResult`](crate::PlanResult) with its [`PlanDetails`](crate::PlanDetails).
 #[derive(Clone, Debug, Deserialize)]
-#[non_exhaustive]
 pub struct Plan {
     /// One change for each resource.
     pub changes: Vec<Change>,
@@ -70,7 +69,6 @@ pub struct Plan {
 
 /// A [`PlanChange`](crate::PlanChange) with its [`ChangeDetails`] and its [`ChangeEffect`].
 #[derive(Clone, Debug, Deserialize)]
-#[non_exhaustive]
 pub struct Change {
     /// The stack, if the plan may have several.
     pub stack: Option<String>,
@@ -109,7 +107,6 @@ impl Change {
 
 /// A [`CauseLink`](crate::CauseLink) with its [`CauseDetails`](crate::CauseDetails).
 #[derive(Clone, Debug, Deserialize)]
-#[non_exhaustive]
 pub struct Cause {
     /// The sentence.
     pub text: String,
@@ -121,7 +118,6 @@ pub struct Cause {
 
 /// A [`FormaAnswer`](crate::FormaAnswer).
 #[derive(Clone, Debug, Deserialize)]
-#[non_exhaustive]
 pub struct FormaResult {
     /// The operation to follow, if one was started.
     pub command_id: Option<String>,
@@ -139,7 +135,6 @@ pub struct FormaResult {
 /// A [`ProjectDrift`](crate::ProjectDrift), [`StackDrift`](crate::StackDrift) or
 /// [`FormationDrift`](crate::FormationDrift).
 #[derive(Clone, Debug, Deserialize)]
-#[non_exhaustive]
 pub struct DriftReport {
     /// Whether drift was found, or cannot be ruled out.
     pub drifted: bool,
@@ -173,7 +168,6 @@ pub struct DriftReport {
 
 /// A [`ResourceDrift`](crate::ResourceDrift).
 #[derive(Clone, Debug, Deserialize)]
-#[non_exhaustive]
 pub struct DriftedResource {
     /// The resource's label.
     pub logical_id: String,
@@ -200,7 +194,6 @@ pub struct DriftedResource {
 
 /// A [`DriftChange`](crate::DriftChange) that distinguishes `null` from a property that is not set.
 #[derive(Clone, Debug, Deserialize)]
-#[non_exhaustive]
 pub struct DriftedProperty {
     /// The property, as a JSON Pointer.
     pub path: String,
@@ -217,7 +210,6 @@ pub struct DriftedProperty {
 /// A [`Synchronized`](crate::Synchronized).
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct SyncReport {
     /// Whether drift was found, or cannot be ruled out.
     pub drifted: bool,
@@ -241,7 +233,6 @@ pub struct SyncReport {
 
 /// A [`StackResourceDrift`](crate::StackResourceDrift).
 #[derive(Clone, Debug, Deserialize)]
-#[non_exhaustive]
 pub struct SyncedResource {
     /// The name of the stack or formation.
     pub stack: String,
@@ -251,7 +242,6 @@ pub struct SyncedResource {
 
 /// The status of a [`Formation`](crate::Formation) or an [`Operation`](crate::Operation).
 #[derive(Clone, Debug, Deserialize)]
-#[non_exhaustive]
 pub struct Outcome {
     /// The status, which may be one of a newer agent.
     pub status: String,
@@ -268,7 +258,6 @@ impl Outcome {
 
 /// The outputs of a [`Formation`](crate::Formation).
 #[derive(Clone, Debug, Deserialize)]
-#[non_exhaustive]
 pub struct FormationOutputs {
     /// The formation's name.
     pub name: String,
@@ -278,7 +267,6 @@ pub struct FormationOutputs {
 
 /// The response of `GET /files/{id}/download/base64`.
 #[derive(Clone, Debug, Deserialize)]
-#[non_exhaustive]
 pub struct FileDownload {
     /// The bytes, in base64.
     pub content: String,
@@ -294,7 +282,6 @@ pub struct FileDownload {
 /// another shape counts as absent.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct ErrorMeta {
     /// The problems in a template, a forma or a request.
     #[serde(deserialize_with = "or_default")]
@@ -336,7 +323,6 @@ pub enum Refusal {
 
 /// A resource that depends on one that would be replaced or deleted.
 #[derive(Clone, Debug, Deserialize)]
-#[non_exhaustive]
 pub struct Dependent {
     /// Its stack.
     pub stack: String,

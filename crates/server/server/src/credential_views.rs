@@ -33,12 +33,13 @@ pub(crate) fn user(view: control::UserView) -> Json {
 
 /// A token as JSON: the published fields, with its status, expiry and origin merged in. It has no secret.
 pub(crate) fn token(record: control::TokenRecord, standing: Standing) -> Json {
-    let mut details = wire::TokenDetails::default();
-    standing.as_str().clone_into(&mut details.status);
-    details.expires_at = record.expires_at.map(Into::into);
-    details.owner_id = record.made_by.as_ref().map(ToString::to_string);
-    details.host.clone_from(&record.host);
-    details.directory.clone_from(&record.directory);
+    let details = wire::TokenDetails {
+        status: standing.as_str().to_owned(),
+        expires_at: record.expires_at.map(Into::into),
+        owner_id: record.made_by.as_ref().map(ToString::to_string),
+        host: record.host.clone(),
+        directory: record.directory.clone(),
+    };
     let mut shown = json!(views::token(record));
     merge(&mut shown, &details);
     shown
@@ -52,15 +53,15 @@ pub(crate) fn login(login: control::LoginRecord, caller: &Principal) -> wire::Lo
         Proof::Job(_) => "job",
         Proof::Link { .. } => "link",
     };
-    let mut entry = wire::LoginEntry::default();
-    entry.current = caller.via.login_id.as_ref() == Some(&login.id);
-    entry.id = login.id;
-    entry.actor = login.actor.to_string();
-    method.clone_into(&mut entry.method);
-    entry.source = login.source;
-    entry.created_at = login.created_at.into();
-    entry.expires_at = login.expires_at.into();
-    entry
+    wire::LoginEntry {
+        current: caller.via.login_id.as_ref() == Some(&login.id),
+        id: login.id,
+        actor: login.actor.to_string(),
+        method: method.to_owned(),
+        source: login.source,
+        created_at: login.created_at.into(),
+        expires_at: login.expires_at.into(),
+    }
 }
 
 /// The response of `/whoami`.

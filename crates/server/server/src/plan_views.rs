@@ -91,14 +91,14 @@ fn refresh(report: &control::RefreshReport) -> wire::PlanRefresh {
     view.newest_read_at = report.last_read.map(|(_, newest)| newest.into());
     view.last_read_unknown = report.last_read_unknown;
     for change in &report.known_drift {
-        let mut drift = wire::KnownDrift::default();
-        drift.stack.clone_from(&change.stack);
-        drift.logical_id = change.label.to_string();
-        drift.resource_type = change.type_name.to_string();
-        drift.status = String::from(if change.is_gone { "gone" } else { "changed" });
-        drift.paths = change.paths.iter().map(formwork_core_model::Path::pointer).collect();
-        drift.first_seen_at = change.since.into();
-        view.known_drift.push(drift);
+        view.known_drift.push(wire::KnownDrift {
+            stack: change.stack.clone(),
+            logical_id: change.label.to_string(),
+            resource_type: change.type_name.to_string(),
+            status: String::from(if change.is_gone { "gone" } else { "changed" }),
+            paths: change.paths.iter().map(formwork_core_model::Path::pointer).collect(),
+            first_seen_at: change.since.into(),
+        });
     }
     view
 }
@@ -116,10 +116,7 @@ fn stack_user(entry: &control::StackUser) -> wire::StackUser {
 }
 
 fn rule_checks(checks: control::RuleChecks) -> wire::RuleChecks {
-    let mut view = wire::RuleChecks::default();
-    view.rules = checks.rules;
-    view.changes = checks.changes;
-    view
+    wire::RuleChecks { rules: checks.rules, changes: checks.changes }
 }
 
 /// The response to a command on a forma. `answer` wraps the converted plan in the response's type.
@@ -157,10 +154,7 @@ pub(crate) fn forma(
 }
 
 fn part(part: &PartStacks) -> wire::PlanPart {
-    let mut view = wire::PlanPart::default();
-    view.source.clone_from(&part.source);
-    view.stacks.clone_from(&part.stacks);
-    view
+    wire::PlanPart { source: part.source.clone(), stacks: part.stacks.clone() }
 }
 
 /// Converts a forma that a plan leaves out.
@@ -170,11 +164,11 @@ pub(crate) fn waiting(waiting: &Waiting) -> wire::WaitingForma {
     view.stacks.clone_from(&waiting.stacks);
     view.chart = waiting.chart.as_ref().map(|chart| chart.label.clone());
     for awaited in &waiting.waits_for {
-        let mut output = wire::AwaitedOutput::default();
-        output.stack.clone_from(&awaited.stack);
-        output.output.clone_from(&awaited.output);
-        output.resource.clone_from(&awaited.resource);
-        view.waits_for.push(output);
+        view.waits_for.push(wire::AwaitedOutput {
+            stack: awaited.stack.clone(),
+            output: awaited.output.clone(),
+            resource: awaited.resource.clone(),
+        });
     }
     view
 }
@@ -185,14 +179,14 @@ fn hooks(plan: &Plan) -> Vec<wire::PlannedHook> {
     let mut add = |step: &Step, hooks: &[Hook], on_failure: bool| {
         for hook in hooks {
             let stack = plan.stacks.iter().find(|stack| stack.id == step.stack);
-            let mut view = wire::PlannedHook::default();
-            view.event.clone_from(&hook.event);
-            view.kind.clone_from(&hook.kind);
-            view.name.clone_from(&hook.name);
-            view.stack = stack.map(|stack| stack.key.name.to_string());
-            view.logical_id = step.label.to_string();
-            view.on_failure = on_failure;
-            views.push(view);
+            views.push(wire::PlannedHook {
+                event: hook.event.clone(),
+                kind: hook.kind.clone(),
+                name: hook.name.clone(),
+                stack: stack.map(|stack| stack.key.name.to_string()),
+                logical_id: step.label.to_string(),
+                on_failure,
+            });
         }
     };
     let with_hooks = || plan.steps.iter().filter_map(|step| Some((step, step.hooks.as_deref()?)));
@@ -240,9 +234,7 @@ impl AddedMembers {
         merge(change, &self.effect);
         let links = change.get_mut("cause").and_then(Json::as_array_mut);
         for (link, kind) in links.into_iter().flatten().zip(self.cause_kinds) {
-            let mut details = wire::CauseDetails::default();
-            details.kind = Some(kind);
-            merge(link, &details);
+            merge(link, &wire::CauseDetails { kind: Some(kind) });
         }
     }
 }
@@ -275,15 +267,15 @@ fn change_details(change: &control::PlanChange) -> wire::ChangeDetails {
         details.moved_from.iter().map(|(what, old)| ((*what).to_owned(), old.clone())).collect();
     view.warnings.clone_from(&details.warnings);
     for inner in &details.inner_changes {
-        let mut change = wire::InnerChange::default();
-        change.address.clone_from(&inner.address);
-        change.action = formwork_core_model::as_text(&serde_json::json!(inner.action));
-        change.moved_from.clone_from(&inner.moved_from);
-        change.properties = inner.properties.iter().map(property).collect();
-        change.id.clone_from(&inner.id);
-        change.destroys = inner.destroys();
-        change.place = inner.place.as_ref().map(Into::into);
-        view.inner_changes.push(change);
+        view.inner_changes.push(wire::InnerChange {
+            address: inner.address.clone(),
+            action: formwork_core_model::as_text(&serde_json::json!(inner.action)),
+            moved_from: inner.moved_from.clone(),
+            properties: inner.properties.iter().map(property).collect(),
+            id: inner.id.clone(),
+            destroys: inner.destroys(),
+            place: inner.place.as_ref().map(Into::into),
+        });
     }
     view
 }
@@ -335,29 +327,30 @@ fn property(change: &control::PropertyChange) -> wire::PropertyChange {
 
 /// Converts the change of a setting, such as a stack's output.
 fn setting(change: &control::SettingChange) -> wire::SettingChange {
-    let mut view = wire::SettingChange::default();
-    view.kind.clone_from(&change.kind);
-    view.stack.clone_from(&change.stack);
-    view.effect.clone_from(&change.effect);
-    view.change = wire::PropertyChange::plain(&change.name, change.before.as_ref(), change.after.as_ref());
+    let mut view = wire::PropertyChange::plain(&change.name, change.before.as_ref(), change.after.as_ref());
     // The value of a secret output is the mask.
-    for value in [&mut view.change.before, &mut view.change.after].into_iter().flatten() {
+    for value in [&mut view.before, &mut view.after].into_iter().flatten() {
         if *value == formwork_core_model::mask() {
             *value = serde_json::json!({ wire::PropertyChange::SECRET: null });
         }
     }
-    view.change.place = change.place.as_ref().map(Into::into);
-    view
+    view.place = change.place.as_ref().map(Into::into);
+    wire::SettingChange {
+        kind: change.kind.clone(),
+        stack: change.stack.clone(),
+        effect: change.effect.clone(),
+        change: view,
+    }
 }
 
 /// Converts a lookup to its form in a response.
 pub(crate) fn lookup_view(lookup: &Lookup) -> wire::Lookup {
-    let mut view = wire::Lookup::default();
-    lookup.kind.as_str().clone_into(&mut view.kind);
-    view.name.clone_from(&lookup.name);
-    view.target.clone_from(&lookup.target);
-    view.arguments.clone_from(&lookup.arguments);
-    view.values.clone_from(&lookup.values);
-    view.references.clone_from(&lookup.references);
-    view
+    wire::Lookup {
+        kind: lookup.kind.as_str().to_owned(),
+        name: lookup.name.clone(),
+        target: lookup.target.clone(),
+        arguments: lookup.arguments.clone(),
+        values: lookup.values.clone(),
+        references: lookup.references.clone(),
+    }
 }

@@ -97,13 +97,12 @@ pub(crate) fn is_poll(request: &Request) -> bool {
 }
 
 fn view(snapshot: Snapshot) -> RequestProgress {
-    let mut view = RequestProgress::default();
-    snapshot.phase.name().clone_into(&mut view.phase);
-    view.micros =
-        snapshot.spent.iter().map(|(phase, time)| (phase.name().to_owned(), micros(*time))).collect();
-    view.reads = calls_view(snapshot.reads);
-    view.questions = calls_view(snapshot.questions);
-    view
+    RequestProgress {
+        phase: snapshot.phase.name().to_owned(),
+        micros: snapshot.spent.iter().map(|(phase, time)| (phase.name().to_owned(), micros(*time))).collect(),
+        reads: calls_view(snapshot.reads),
+        questions: calls_view(snapshot.questions),
+    }
 }
 
 /// Sums the calls to all targets, and lists the few targets with the most time left.
@@ -115,12 +114,12 @@ fn calls_view(mut targets: Vec<TargetCalls>) -> CallProgress {
         view.total = view.total.saturating_add(calls.total);
         // The platform's objects have no target.
         if view.targets.len() < MAX_TARGETS && !calls.target.as_str().is_empty() {
-            let mut target = TargetProgress::default();
-            target.name = shortened(calls.target.as_str());
-            target.done = calls.done;
-            target.total = calls.total;
-            target.micros = micros(calls.busy);
-            view.targets.push(target);
+            view.targets.push(TargetProgress {
+                name: shortened(calls.target.as_str()),
+                done: calls.done,
+                total: calls.total,
+                micros: micros(calls.busy),
+            });
         }
     }
     view

@@ -96,9 +96,8 @@ async fn events(Admitted { app, principal, query }: Admitted) -> RouteResult {
     };
     let limit = query.slice()?.limit;
     let found = app.control.audit_log.events(&principal, query.project().as_ref(), &filter, limit).await?;
-    let mut view = wire::AuditEvents::default();
-    view.data = found.items.into_iter().map(event_view).collect();
-    view.next = found.next;
+    let view =
+        wire::AuditEvents { data: found.items.into_iter().map(event_view).collect(), next: found.next };
     json(StatusCode::OK, &view)
 }
 
@@ -109,13 +108,13 @@ fn kind_named(name: &str) -> Result<AuditKind, ApiFailure> {
     })
 }
 
-fn event_view(event: AuditEvent) -> wire::AuditEvent {
-    let mut view = wire::AuditEvent::new(event.kind.as_str(), views::audit_entry(event.entry));
-    view.stack = event.stack;
-    view.caller.kind = event.caller.kind.map(str::to_owned);
-    view.caller.name = event.caller.name;
-    view.caller.credential = event.caller.credential;
-    view
+fn event_view(AuditEvent { kind, stack, caller, entry }: AuditEvent) -> wire::AuditEvent {
+    let caller = wire::AuditCaller {
+        kind: caller.kind.map(str::to_owned),
+        name: caller.name,
+        credential: caller.credential,
+    };
+    wire::AuditEvent { kind: kind.as_str().to_owned(), stack, caller, entry: views::audit_entry(entry) }
 }
 
 /// `GET /audit-log`: a page of entries, with SOAT's filters and field names.

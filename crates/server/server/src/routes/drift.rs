@@ -105,20 +105,19 @@ async fn show_project(Admitted { app, principal, query }: Admitted) -> RouteResu
 
 /// A report as JSON, with the member `incomplete` of [`Coverage`](wire::Coverage) merged in.
 pub(super) fn covering(report: &impl Serialize, is_incomplete: bool) -> Json {
-    let mut coverage = wire::Coverage::default();
-    coverage.incomplete = is_incomplete;
     let mut report = serde_json::json!(report);
-    crate::plan_views::merge(&mut report, &coverage);
+    crate::plan_views::merge(&mut report, &wire::Coverage { incomplete: is_incomplete });
     report
 }
 
 fn stack_view(drift: control::StackDrift) -> Json {
     let is_incomplete = drift.is_incomplete();
     let origins: Vec<_> = drift.resources.iter().map(origin).collect();
-    let mut behind = wire::Behind::default();
-    behind.behind = drift.behind.iter().map(changed_upstream).collect();
-    behind.unapplied = drift.is_unapplied;
-    behind.source_file.clone_from(&drift.source_file);
+    let behind = wire::Behind {
+        behind: drift.behind.iter().map(changed_upstream).collect(),
+        unapplied: drift.is_unapplied,
+        source_file: drift.source_file.clone(),
+    };
     let view = wire::StackDrift {
         drifted: is_incomplete || drift.has_drifted(),
         checked: drift.checked as u64,
@@ -135,25 +134,27 @@ fn stack_view(drift: control::StackDrift) -> Json {
 }
 
 pub(super) fn changed_upstream(upstream: &control::ChangedUpstream) -> wire::ChangedUpstream {
-    let mut view = wire::ChangedUpstream::default();
-    view.upstream.clone_from(&upstream.name);
-    view.values = upstream.values.iter().cloned().collect();
-    view.uncertain = upstream.is_uncertain;
-    view
+    wire::ChangedUpstream {
+        upstream: upstream.name.clone(),
+        values: upstream.values.iter().cloned().collect(),
+        uncertain: upstream.is_uncertain,
+    }
 }
 
 fn origin(drift: &control::ResourceDrift) -> wire::DriftOrigin {
-    let mut view = wire::DriftOrigin::default();
-    if let Some(found) = &drift.patch {
-        let patch = view.patch.insert(wire::PatchOrigin::default());
-        patch.created = found.is_created;
-        patch.properties = found.properties.iter().map(ToString::to_string).collect();
-        for applied in &found.applied {
-            let id = applied.operation.to_string();
-            patch.applied.push(wire::AppliedPatch::new(id, applied.author.clone(), applied.at.into()));
+    let patch = drift.patch.as_ref().map(|found| {
+        let applied = found.applied.iter().map(|patch| wire::AppliedPatch {
+            operation_id: patch.operation.to_string(),
+            author: patch.author.clone(),
+            at: patch.at.into(),
+        });
+        wire::PatchOrigin {
+            created: found.is_created,
+            properties: found.properties.iter().map(ToString::to_string).collect(),
+            applied: applied.collect(),
         }
-    }
-    view
+    });
+    wire::DriftOrigin { patch }
 }
 
 fn view(drift: control::StackDrift) -> Json {
@@ -168,9 +169,10 @@ fn view(drift: control::StackDrift) -> Json {
 }
 
 fn with_computed(mut report: Json, computed: Vec<control::ResourceDrift>) -> Json {
-    let mut changes = wire::ComputedChanges::default();
-    changes.computed = computed.into_iter().map(resource).collect();
-    crate::plan_views::merge(&mut report, &changes);
+    crate::plan_views::merge(
+        &mut report,
+        &wire::ComputedChanges { computed: computed.into_iter().map(resource).collect() },
+    );
     report
 }
 
@@ -195,15 +197,15 @@ pub(super) fn resource(resource: control::ResourceDrift) -> wire::ResourceDrift 
 }
 
 pub(super) fn resource_diff(found: control::ResourceDiff) -> wire::ResourceDiff {
-    let mut view = wire::ResourceDiff::default();
-    view.stack = found.stack;
-    view.resource_type = found.type_name.to_string();
-    view.label = found.label;
-    view.declared = found.declared;
-    view.drift = found.drift;
-    view.replaced_by = found.replaced_by;
-    view.protected = found.is_protected;
-    view
+    wire::ResourceDiff {
+        stack: found.stack,
+        resource_type: found.type_name.to_string(),
+        label: found.label,
+        declared: found.declared,
+        drift: found.drift,
+        replaced_by: found.replaced_by,
+        protected: found.is_protected,
+    }
 }
 
 fn change(change: control::DriftChange) -> wire::DriftChange {

@@ -230,9 +230,7 @@ async fn planned_outputs(
     }
     view.unknown_inputs = planned.unknown_inputs;
     view.changed_targets.extend(planned.changed_targets);
-    let mut answer = wire::PlannedOutputsAnswer::default();
-    answer.planned_outputs = Some(view);
-    json(StatusCode::OK, &answer)
+    json(StatusCode::OK, &wire::PlannedOutputsAnswer { planned_outputs: Some(view) })
 }
 
 /// Converts the body of an apply to the request of its use case.
@@ -375,11 +373,11 @@ fn scanned_target(coverage: control::TargetCoverage) -> wire::ScannedTarget {
     view.hidden = coverage.hidden.into_iter().map(|(name, setting)| (name.to_string(), setting)).collect();
     view.defaults = coverage.defaults as u64;
     for unsupported in coverage.unsupported {
-        let mut objects = wire::UnsupportedObjects::default();
-        objects.kind = unsupported.kind;
-        objects.count = unsupported.count;
-        objects.names = unsupported.names;
-        view.unsupported.push(objects);
+        view.unsupported.push(wire::UnsupportedObjects {
+            kind: unsupported.kind,
+            count: unsupported.count,
+            names: unsupported.names,
+        });
     }
     view
 }
@@ -433,7 +431,7 @@ pub(super) fn extracted(written: control::ExtractedForma) -> RouteResult {
         packages,
         published,
     };
-    json(StatusCode::OK, &wire::ExtractAnswer::new(answer, provider_versions))
+    json(StatusCode::OK, &wire::ExtractAnswer { forma: answer, provider_versions })
 }
 
 fn extract_report(report: Report) -> wire::ExtractReport {

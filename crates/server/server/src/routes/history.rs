@@ -114,12 +114,12 @@ async fn blame(Admitted { app, principal, query }: Admitted) -> RouteResult {
     }
     // The properties refer to these operations by id.
     for (record, about) in found.operations {
-        let mut view = wire::BlamedOperation::default();
-        view.id = record.id.to_string();
-        view.actor = record.actor.to_string();
-        view.started_at = record.started_at.into();
-        view.provenance = about.map(provenance);
-        answer.operations.push(view);
+        answer.operations.push(wire::BlamedOperation {
+            id: record.id.to_string(),
+            actor: record.actor.to_string(),
+            started_at: record.started_at.into(),
+            provenance: about.map(provenance),
+        });
     }
     json(StatusCode::OK, &answer)
 }

@@ -153,26 +153,26 @@ async fn generators(Admitted { app, principal, query }: Admitted) -> RouteResult
 }
 
 fn generator_view(generator: control::ListedGenerator) -> wire::FormaGenerator {
-    let mut view = wire::FormaGenerator::default();
-    view.stack = generator.stack;
-    view.label = generator.label;
-    view.type_name = generator.type_name.to_string();
-    view.generation = generator.generation;
-    view.last_rotation = generator.last_rotation.map(Into::into);
-    view.next_rotation = generator.next_rotation.map(Into::into);
-    view.users = generator.users.into_iter().map(generator_user_view).collect();
-    view.hidden_users = generator.hidden_users as u64;
-    view.obstacles = generator.obstacles;
-    view
+    wire::FormaGenerator {
+        stack: generator.stack,
+        label: generator.label,
+        type_name: generator.type_name.to_string(),
+        generation: generator.generation,
+        last_rotation: generator.last_rotation.map(Into::into),
+        next_rotation: generator.next_rotation.map(Into::into),
+        users: generator.users.into_iter().map(generator_user_view).collect(),
+        hidden_users: generator.hidden_users as u64,
+        obstacles: generator.obstacles,
+    }
 }
 
 fn generator_user_view(user: control::GeneratorUser) -> wire::GeneratorUser {
-    let mut view = wire::GeneratorUser::default();
-    view.stack = user.stack;
-    view.label = user.label;
-    view.type_name = user.type_name.to_string();
-    view.has_older_value = user.has_older_value;
-    view
+    wire::GeneratorUser {
+        stack: user.stack,
+        label: user.label,
+        type_name: user.type_name.to_string(),
+        has_older_value: user.has_older_value,
+    }
 }
 
 /// The resources that the query finds, cut to its `offset` and `limit`. There is no default limit.
@@ -212,7 +212,7 @@ async fn resource(Admitted { app, principal, query }: Admitted, Id(id): Id) -> R
 }
 
 fn resource_view(resource: control::InventoryResource) -> wire::ListedResource {
-    let mut view = wire::ListedResource::new(wire::FormaResource {
+    let listed = wire::FormaResource {
         id: resource.id,
         label: resource.label,
         type_name: resource.type_name.to_string(),
@@ -222,10 +222,12 @@ fn resource_view(resource: control::InventoryResource) -> wire::ListedResource {
         native_id: resource.native_id.map(|id| id.to_string()),
         managed: resource.managed,
         properties: Some(resource.properties).filter(|properties| !properties.is_null()),
-    });
-    view.drift = resource.drift.map(super::drift::resource);
-    view.read_at = resource.read_at.map(Into::into);
-    view
+    };
+    wire::ListedResource {
+        resource: listed,
+        drift: resource.drift.map(super::drift::resource),
+        read_at: resource.read_at.map(Into::into),
+    }
 }
 
 async fn stats(Admitted { app, principal, query }: Admitted) -> RouteResult {
@@ -245,11 +247,7 @@ async fn provider_uses(Admitted { app, principal, query }: Admitted) -> RouteRes
     let mut views = Vec::new();
     for (plugin, versions) in app.control.inventory.provider_uses(&principal, query.project()).await? {
         for (version, stacks) in versions {
-            let mut view = wire::ProviderUse::default();
-            view.plugin.clone_from(&plugin);
-            view.version = version;
-            view.stacks = stacks;
-            views.push(view);
+            views.push(wire::ProviderUse { plugin: plugin.clone(), version, stacks });
         }
     }
     json(StatusCode::OK, &views)

@@ -56,10 +56,7 @@ async fn look_up(Admitted { app, principal, .. }: Admitted, request: Request) ->
         let mut answer = wire::LookupAnswer::default();
         if recorded {
             for (stack, lookup) in control.lookups.recorded(&principal, &request).await? {
-                let mut one = wire::RecordedLookup::default();
-                one.stack = stack;
-                one.lookup = lookup_view(&lookup);
-                answer.recorded.push(one);
+                answer.recorded.push(wire::RecordedLookup { stack, lookup: lookup_view(&lookup) });
             }
         } else {
             answer.lookup = Some(lookup_view(&control.lookups.read(&principal, &request).await?));

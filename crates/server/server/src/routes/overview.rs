@@ -110,11 +110,11 @@ fn status(text: &str) -> Result<control::StackStatus, ApiFailure> {
 }
 
 fn name(stack: control::VisibleStack) -> wire::StackName {
-    let mut view = wire::StackName::default();
-    view.formation_id = stack.is_formation.then(|| stack.id.to_string());
-    view.name = stack.name;
-    view.may_plan = stack.may_plan;
-    view
+    wire::StackName {
+        formation_id: stack.is_formation.then(|| stack.id.to_string()),
+        name: stack.name,
+        may_plan: stack.may_plan,
+    }
 }
 
 fn stack(stack: control::StackSummary) -> wire::StackOverview {
@@ -129,13 +129,11 @@ fn stack(stack: control::StackSummary) -> wire::StackOverview {
     view.behind = stack.behind.iter().map(drift::changed_upstream).collect();
     view.expires_at = stack.expires_at.map(Into::into);
     view.requires_approval = stack.requires_approval;
-    view.last_operation = stack.last_operation.map(|last| {
-        let mut view = wire::LastOperation::default();
-        view.id = last.id.to_string();
-        view.started_at = last.started_at.into();
-        last.command.clone_into(&mut view.command);
-        last.state.as_str().clone_into(&mut view.state);
-        view
+    view.last_operation = stack.last_operation.map(|last| wire::LastOperation {
+        id: last.id.to_string(),
+        started_at: last.started_at.into(),
+        command: last.command.to_owned(),
+        state: last.state.as_str().to_owned(),
     });
     view
 }
@@ -152,11 +150,9 @@ async fn resources(Admitted { app, principal, query }: Admitted) -> RouteResult 
         objects: query.flag(OBJECTS.name, false)?,
     };
     let found = app.control.overview.resources(&principal, &filter, slice.limit, slice.offset).await?;
-    page(found.items, found.total, slice, |(entry, found)| {
-        let mut view = wire::ResourceOverview::default();
-        view.entry = state::entry(entry);
-        view.drift = found.map(drift::resource);
-        view
+    page(found.items, found.total, slice, |(entry, found)| wire::ResourceOverview {
+        entry: state::entry(entry),
+        drift: found.map(drift::resource),
     })
 }
 
@@ -175,30 +171,30 @@ async fn graph(Admitted { app, principal, query }: Admitted, Id(stack): Id) -> R
         Some(label) => format!("{}/{}/{label}", node.stack, node.type_name),
         None => format!("{}/{}", node.stack, node.type_name),
     };
-    let node = |node: &control::StateNode| {
-        let mut view = wire::StateGraphNode::from(wire::GraphNode {
+    let node = |node: &control::StateNode| wire::StateGraphNode {
+        node: wire::GraphNode {
             id: Some(id(node)),
             stack: Some(node.stack.clone()),
             logical_id: node.label.as_ref().unwrap_or(&node.type_name).clone(),
             resource_type: node.type_name.clone(),
-        });
-        view.count = node.label.is_none().then_some(node.count as u64);
-        view.drift = node.drift.as_ref().map(|found| match found {
+        },
+        count: node.label.is_none().then_some(node.count as u64),
+        drift: node.drift.as_ref().map(|found| match found {
             control::DriftFound::Changed(_) => wire::DriftStatus::Changed,
             control::DriftFound::Gone => wire::DriftStatus::Gone,
             control::DriftFound::Unreadable(_) => wire::DriftStatus::Unreadable,
-        });
-        view.failed = node.failed;
-        view
+        }),
+        failed: node.failed,
     };
     let edge = |&(from, to): &(usize, usize)| wire::GraphEdge {
         from: id(&graph.nodes[from]),
         to: id(&graph.nodes[to]),
         kind: None,
     };
-    let mut view = wire::StateGraph::default();
-    view.nodes = graph.nodes.iter().map(node).collect();
-    view.edges = graph.edges.iter().map(edge).collect();
-    view.omitted = graph.omitted as u64;
+    let view = wire::StateGraph {
+        nodes: graph.nodes.iter().map(node).collect(),
+        edges: graph.edges.iter().map(edge).collect(),
+        omitted: graph.omitted as u64,
+    };
     json(StatusCode::OK, &view)
 }

@@ -126,10 +126,15 @@ async fn submit(Admitted { app, principal, query }: Admitted, request: Request) 
     };
     let control = app.control.clone();
     if is_unchanged {
-        let mut view = wire::SupersededReviews::default();
-        view.supersedes =
-            detached(async move { control.reviews.submit_unchanged(&principal, submission).await }).await?;
-        return json(StatusCode::OK, &view);
+        return json(
+            StatusCode::OK,
+            &wire::SupersededReviews {
+                supersedes: detached(async move {
+                    control.reviews.submit_unchanged(&principal, submission).await
+                })
+                .await?,
+            },
+        );
     }
     let review =
         detached(async move { control.reviews.submit(&principal, submission, formae::shown).await }).await?;
@@ -346,11 +351,7 @@ fn answer(app: &App, status: StatusCode, mut review: control::Review) -> RouteRe
 }
 
 fn approval_view(approval: control::Decision) -> wire::ReviewApproval {
-    let mut view = wire::ReviewApproval::default();
-    view.by = approval.by.name;
-    view.at = approval.at.into();
-    view.comment = approval.comment;
-    view
+    wire::ReviewApproval { by: approval.by.name, at: approval.at.into(), comment: approval.comment }
 }
 
 fn view(app: &App, review: control::Review) -> wire::Review {

@@ -74,16 +74,17 @@ async fn test(Admitted { app, principal, .. }: Admitted, request: Request) -> Ro
     let limit = body.limit.unwrap_or(TESTED);
     let replay =
         app.control.rules.replay(&principal, project.as_ref(), &body.name, &body.source, limit).await?;
-    let mut view = wire::RuleTest::default();
-    view.warnings = replay.warnings.iter().map(warning).collect();
-    view.name = body.name;
-    view.operations = replay.operations;
-    view.changes = replay.changes;
-    view.stopped = replay.stopped;
-    view.warned = replay.warned;
-    view.skipped = replay.skipped;
-    view.more = replay.more;
-    view.found = replay.found.into_iter().map(tested).collect();
+    let view = wire::RuleTest {
+        warnings: replay.warnings.iter().map(warning).collect(),
+        name: body.name,
+        operations: replay.operations,
+        changes: replay.changes,
+        stopped: replay.stopped,
+        warned: replay.warned,
+        skipped: replay.skipped,
+        more: replay.more,
+        found: replay.found.into_iter().map(tested).collect(),
+    };
     json(StatusCode::OK, &view)
 }
 
@@ -105,11 +106,11 @@ fn warning(found: &Diagnostic) -> String {
 
 /// The view of an operation that a rule was tested against.
 fn tested(operation: ReplayedOperation) -> wire::TestedOperation {
-    let mut view = wire::TestedOperation::default();
-    view.operation_id = operation.id.to_string();
-    view.started_at = operation.started_at.into();
-    view.stacks = operation.stacks;
-    view.stopped = operation.is_stopped;
-    view.details = operation.diagnostics.iter().map(crate::failure::detail).collect();
-    view
+    wire::TestedOperation {
+        operation_id: operation.id.to_string(),
+        started_at: operation.started_at.into(),
+        stacks: operation.stacks,
+        stopped: operation.is_stopped,
+        details: operation.diagnostics.iter().map(crate::failure::detail).collect(),
+    }
 }

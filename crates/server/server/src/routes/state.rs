@@ -119,11 +119,11 @@ pub(super) fn entry(entry: control::StateEntry) -> wire::StateEntry {
     view.properties = entry.properties;
     view.attributes = entry.attributes;
     for object in entry.objects {
-        let mut inner = wire::StateObject::default();
-        inner.type_name = object.type_name().to_string();
-        inner.address = object.address;
-        inner.id = object.native_id.map(|id| id.to_string());
-        view.objects.push(inner);
+        view.objects.push(wire::StateObject {
+            type_name: object.type_name().to_string(),
+            address: object.address,
+            id: object.native_id.map(|id| id.to_string()),
+        });
     }
     view
 }

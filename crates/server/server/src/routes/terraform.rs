@@ -87,29 +87,30 @@ async fn export(Admitted { app, principal, query }: Admitted) -> RouteResult {
         return Err(ApiFailure::validation("`stack` is required"));
     };
     let export = app.control.state.export(&principal, project.as_ref(), stack, app.options.exporter).await?;
-    let mut view = wire::TerraformExport::default();
-    view.files = export.files.into_iter().map(file_view).collect();
-    view.copies = export.copies.into_iter().map(copy_view).collect();
-    view.notes = export.notes;
-    view.resources = u64::try_from(export.resources).unwrap_or(u64::MAX);
+    let view = wire::TerraformExport {
+        files: export.files.into_iter().map(file_view).collect(),
+        copies: export.copies.into_iter().map(copy_view).collect(),
+        notes: export.notes,
+        resources: u64::try_from(export.resources).unwrap_or(u64::MAX),
+    };
     json(StatusCode::OK, &view)
 }
 
 fn file_view(file: ExportedFile) -> wire::ExportFile {
-    let mut view = wire::ExportFile::default();
-    view.content = BASE64_STANDARD.encode(file.content.expose());
-    view.path = file.path;
-    view.secret = file.is_secret;
-    view.executable = file.is_executable;
-    view
+    wire::ExportFile {
+        content: BASE64_STANDARD.encode(file.content.expose()),
+        path: file.path,
+        secret: file.is_secret,
+        executable: file.is_executable,
+    }
 }
 
 fn copy_view(copy: FileCopy) -> wire::ExportCopy {
-    let mut view = wire::ExportCopy::default();
-    view.from = copy.from;
-    view.to = copy.to;
-    view.secret = copy.is_secret;
-    view.archived = copy.is_archived;
-    view.needed = copy.is_needed;
-    view
+    wire::ExportCopy {
+        from: copy.from,
+        to: copy.to,
+        secret: copy.is_secret,
+        archived: copy.is_archived,
+        needed: copy.is_needed,
+    }
 }

@@ -52,10 +52,7 @@ async fn options(State(app): State<App>) -> RouteResult {
     options.password = app.control.sign_in.accepts_passwords() && app.control.users.has_users().await?;
     if let Some(site) = site::public(&app.options) {
         for name in app.control.sign_in.provider_names().await? {
-            let mut provider = wire::ConsoleProvider::default();
-            provider.url = start_url(site, &name, CONSOLE);
-            provider.name = name;
-            options.providers.push(provider);
+            options.providers.push(wire::ConsoleProvider { url: start_url(site, &name, CONSOLE), name });
         }
     }
     json(StatusCode::OK, &options)
