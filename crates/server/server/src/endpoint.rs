@@ -110,6 +110,19 @@ impl Endpoint {
         }
     }
 
+    /// A route that needs the permission `module:action`. Its operation is named after the action.
+    pub(crate) fn for_action(
+        module: &'static str,
+        action: &str,
+        path: &str,
+        summary: &str,
+        handler: MethodHandler,
+    ) -> Self {
+        let mut id = action.to_owned();
+        id[..1].make_ascii_lowercase();
+        Self::new(path, id, summary, handler).tag(module).permission(format!("{module}:{action}"))
+    }
+
     /// A page for a browser, outside the API. Anyone may open it, and an identity provider adds parameters of its own.
     pub(crate) fn page(path: &str, handler: MethodHandler) -> Self {
         let page = Self::new(path, "", "", handler).unversioned().open();

@@ -11,7 +11,7 @@ use crate::query::Query;
 use crate::request_options::{
     FORCE, REFRESH, REFRESH_RESOURCES, SOURCE_ENVIRONMENT, SOURCE_PROJECT, UNKNOWN_OUTCOMES,
 };
-use crate::routing::{MethodHandler, delete, get, post, put};
+use crate::routing::{delete, get, post, put};
 use crate::source_lines::SentTemplate;
 use crate::{request_options, views};
 use axum::extract::Request;
@@ -60,61 +60,55 @@ const TAKE_OVER: Parameter = Parameter::boolean(
 
 const ITEM: &str = "/formations/{formation_id}";
 
-/// An endpoint of formations, whose operation id is its action with a lower-case initial.
-fn route(path: &str, action: &str, summary: &str, handler: MethodHandler) -> Endpoint {
-    let mut id = action.to_owned();
-    id[..1].make_ascii_lowercase();
-    Endpoint::new(path, id, summary, handler).tag("formations").refuses(&[401])
-}
-
 pub(crate) fn endpoints() -> Vec<Endpoint> {
-    let permitted = |endpoint: Endpoint, action: &str| {
-        endpoint.permission(format!("formations:{action}")).refuses(&[403])
+    let route = |path: &str, action: &str, summary: &str, handler| {
+        Endpoint::for_action("formations", action, path, summary, handler).refuses(&[401, 403])
     };
     vec![
-        route("/formations/validate", "ValidateFormation", "Validate a template", post(validate))
+        Endpoint::new("/formations/validate", "validateFormation", "Validate a template", post(validate))
+            .tag("formations")
             .query([OFFLINE, PROVIDERS])
             .takes::<ValidateFormation>()
             .returns::<wire::Validation>(200)
-            .refuses(&[400, 403, 413, 502])
+            .refuses(&[400, 401, 403, 413, 502])
             // Handlers of custom types may take their time.
             .patient(),
-        route("/formations/graph", "GraphFormation", "Show a template's graph", post(graph))
+        Endpoint::new("/formations/graph", "graphFormation", "Show a template's graph", post(graph))
+            .tag("formations")
             .takes::<GraphFormation>()
             .returns::<wire::Graph>(200)
-            .refuses(&[400, 413]),
-        route(
+            .refuses(&[400, 401, 413]),
+        Endpoint::new(
             "/formations/schema.json",
-            "GetFormationSchema",
+            "getFormationSchema",
             "Get the JSON Schema of templates",
             get(schema),
         )
-        .answers(200, serde_json::json!({ "type": "object" })),
-        permitted(route("/formations/plan", "PlanFormation", "Plan a deploy", post(plan)), "PlanFormation")
+        .tag("formations")
+        .answers(200, serde_json::json!({ "type": "object" }))
+        .refuses(&[401]),
+        route("/formations/plan", "PlanFormation", "Plan a deploy", post(plan))
             .query([STRICT, DESTROY, UNKNOWN_OUTCOMES, SOURCE_ENVIRONMENT, SOURCE_PROJECT, TAKE_OVER])
             .query([REFRESH, REFRESH_RESOURCES, AS_STACK, FORCE])
             .takes::<PlanFormation>()
             .returns::<wire::PlanResult>(200)
             .refuses(&[400, 404, 409, 413, 502])
             .patient(),
-        permitted(
-            route("/formations", "CreateFormation", "Create a formation", post(create)),
-            "CreateFormation",
-        )
-        .query([WAIT, SOURCE_ENVIRONMENT, SOURCE_PROJECT])
-        .takes::<CreateFormation>()
-        .returns::<wire::Formation>(201)
-        .returns::<OperationAccepted>(202)
-        .refuses(&[400, 409, 413, 502])
-        .patient(),
-        permitted(route("/formations", "ListFormations", "List formations", get(list)), "ListFormations")
+        route("/formations", "CreateFormation", "Create a formation", post(create))
+            .query([WAIT, SOURCE_ENVIRONMENT, SOURCE_PROJECT])
+            .takes::<CreateFormation>()
+            .returns::<wire::Formation>(201)
+            .returns::<OperationAccepted>(202)
+            .refuses(&[400, 409, 413, 502])
+            .patient(),
+        route("/formations", "ListFormations", "List formations", get(list))
             .query([PROJECT, NAME])
             .returns_page::<wire::Formation>()
             .refuses(&[400]),
-        permitted(route(ITEM, "GetFormation", "Get a formation", get(show)), "GetFormation")
+        route(ITEM, "GetFormation", "Get a formation", get(show))
             .returns::<wire::Formation>(200)
             .refuses(&[404]),
-        permitted(route(ITEM, "UpdateFormation", "Deploy a formation again", put(update)), "UpdateFormation")
+        route(ITEM, "UpdateFormation", "Deploy a formation again", put(update))
             .query([WAIT, SOURCE_ENVIRONMENT, SOURCE_PROJECT, TAKE_OVER])
             .query([REFRESH, REFRESH_RESOURCES, FORCE])
             .takes::<UpdateFormation>()
@@ -122,23 +116,17 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             .returns::<OperationAccepted>(202)
             .refuses(&[400, 404, 409, 413, 502])
             .patient(),
-        permitted(
-            route(ITEM, "DeleteFormation", "Tear a formation down", delete(destroy)),
-            "DeleteFormation",
-        )
-        .query([WAIT, ADOPT, DISCARD, PLAN_HASH, SOURCE_ENVIRONMENT, SOURCE_PROJECT, TAKE_OVER])
-        .returns::<DeleteResult>(200)
-        .returns::<OperationAccepted>(202)
-        .refuses(&[400, 404, 409])
-        .patient(),
-        permitted(
-            route(
-                "/formations/{formation_id}/events",
-                "ListFormationEvents",
-                "List a formation's operations",
-                get(operations),
-            ),
+        route(ITEM, "DeleteFormation", "Tear a formation down", delete(destroy))
+            .query([WAIT, ADOPT, DISCARD, PLAN_HASH, SOURCE_ENVIRONMENT, SOURCE_PROJECT, TAKE_OVER])
+            .returns::<DeleteResult>(200)
+            .returns::<OperationAccepted>(202)
+            .refuses(&[400, 404, 409])
+            .patient(),
+        route(
+            "/formations/{formation_id}/events",
             "ListFormationEvents",
+            "List a formation's operations",
+            get(operations),
         )
         .returns_page::<wire::FormationOperation>()
         .refuses(&[400, 404]),

@@ -13,29 +13,24 @@ use formwork_control::Gate;
 use formwork_core_model::ProjectId;
 
 pub(crate) fn endpoints() -> Vec<Endpoint> {
-    let route = |path: &str, id: &str, action: &str, summary: &str, handler| {
-        Endpoint::new(path, id, summary, handler)
-            .tag("projects")
-            .permission(format!("projects:{action}"))
-            .refuses(&[401, 403])
+    let route = |path: &str, action: &str, summary: &str, handler| {
+        Endpoint::for_action("projects", action, path, summary, handler).refuses(&[401, 403])
     };
     let item = "/projects/{project_id}";
     vec![
-        route("/projects", "createProject", "CreateProject", "Create a project", post(create))
+        route("/projects", "CreateProject", "Create a project", post(create))
             .takes::<CreateProject>()
             .returns::<wire::Project>(201)
             .refuses(&[400, 409, 413]),
-        route("/projects", "listProjects", "ListProjects", "List projects", get(list))
+        route("/projects", "ListProjects", "List projects", get(list))
             .returns_page::<wire::Project>()
             .refuses(&[400]),
-        route(item, "getProject", "GetProject", "Get a project", get(show))
-            .returns::<wire::Project>(200)
-            .refuses(&[404]),
-        route(item, "updateProject", "UpdateProject", "Change a project's name and settings", patch(update))
+        route(item, "GetProject", "Get a project", get(show)).returns::<wire::Project>(200).refuses(&[404]),
+        route(item, "UpdateProject", "Change a project's name and settings", patch(update))
             .takes::<wire::UpdateProject>()
             .returns::<wire::Project>(200)
             .refuses(&[400, 404, 409, 413]),
-        route(item, "deleteProject", "DeleteProject", "Delete an empty project", delete(destroy))
+        route(item, "DeleteProject", "Delete an empty project", delete(destroy))
             .answers_nothing()
             .refuses(&[404, 409]),
     ]

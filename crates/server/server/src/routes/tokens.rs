@@ -12,21 +12,18 @@ use formwork_api::{self as wire, IssueToken};
 use formwork_control::{Gate, NewToken};
 
 pub(crate) fn endpoints() -> Vec<Endpoint> {
-    let route = |path: &str, id: &str, action: &str, summary: &str, handler| {
-        Endpoint::new(path, id, summary, handler)
-            .tag("tokens")
-            .permission(format!("tokens:{action}"))
-            .refuses(&[401])
+    let route = |path: &str, action: &str, summary: &str, handler| {
+        Endpoint::for_action("tokens", action, path, summary, handler).refuses(&[401])
     };
     vec![
-        route("/tokens", "createToken", "CreateToken", "Create a token", post(create))
+        route("/tokens", "CreateToken", "Create a token", post(create))
             .takes::<wire::CreateToken>()
             .returns::<wire::NewToken>(201)
             .refuses(&[400, 403, 404, 413]),
-        route("/tokens", "listTokens", "ListTokens", "List tokens", get(list))
+        route("/tokens", "ListTokens", "List tokens", get(list))
             .returns_page::<wire::Token>()
             .refuses(&[400]),
-        route("/tokens/{token_id}", "deleteToken", "DeleteToken", "Revoke a token", delete(destroy))
+        route("/tokens/{token_id}", "DeleteToken", "Revoke a token", delete(destroy))
             .answers_nothing()
             .refuses(&[400, 403, 404]),
     ]

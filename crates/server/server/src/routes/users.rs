@@ -66,32 +66,24 @@ fn public() -> Vec<Endpoint> {
 
 /// The routes that manage users and service accounts.
 fn administration() -> Vec<Endpoint> {
-    let route = |path: &str, id: &str, action: &str, summary: &str, handler| {
-        Endpoint::new(path, id, summary, handler)
-            .tag("users")
-            .permission(format!("users:{action}"))
-            .refuses(&[401, 403])
+    let route = |path: &str, action: &str, summary: &str, handler| {
+        Endpoint::for_action("users", action, path, summary, handler).refuses(&[401, 403])
     };
     let item = "/users/{user_id}";
     vec![
-        route("/users", "createUser", "CreateUser", "Create a user", post(create))
+        route("/users", "CreateUser", "Create a user", post(create))
             .takes::<CreateUser>()
             .returns::<wire::User>(201)
             .refuses(&[400, 409, 413]),
-        route("/users", "listUsers", "ListUsers", "List users", get(list))
-            .returns_page::<wire::User>()
-            .refuses(&[400]),
-        route(item, "getUser", "GetUser", "Get a user", get(show)).returns::<wire::User>(200).refuses(&[404]),
-        route(item, "deleteUser", "DeleteUser", "Delete a user", delete(destroy))
-            .answers_nothing()
-            .refuses(&[400, 404]),
-        route(item, "updateUser", "UpdateUser", "Set a user's role, password or CI accounts", patch(update))
+        route("/users", "ListUsers", "List users", get(list)).returns_page::<wire::User>().refuses(&[400]),
+        route(item, "GetUser", "Get a user", get(show)).returns::<wire::User>(200).refuses(&[404]),
+        route(item, "DeleteUser", "Delete a user", delete(destroy)).answers_nothing().refuses(&[400, 404]),
+        route(item, "UpdateUser", "Set a user's role, password or CI accounts", patch(update))
             .takes::<UpdateUser>()
             .returns::<wire::User>(200)
             .refuses(&[400, 404, 409, 413]),
         route(
             "/service-accounts",
-            "createServiceAccount",
             "CreateServiceAccount",
             "Create a service account: a user that only has keys and tokens",
             post(create_service_account),
@@ -101,7 +93,6 @@ fn administration() -> Vec<Endpoint> {
         .refuses(&[400, 409, 413]),
         route(
             "/users/{user_id}/policies",
-            "attachUserPolicies",
             "AttachUserPolicies",
             "Attach policies to a user, in place of those attached",
             put(attach),
