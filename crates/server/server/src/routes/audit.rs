@@ -44,7 +44,6 @@ const AT_ONCE: usize = 500;
 pub(crate) fn endpoints() -> Vec<Endpoint> {
     vec![
         Endpoint::new("/audit", "listAuditEntries", "List decisions on writes, newest first", get(list))
-            .tag("audit")
             .permission("audit:ListAuditEntries")
             .query([PROJECT])
             .returns_page::<wire::AuditEntry>()
@@ -55,13 +54,11 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             "Search a project's audit log, with the meaning and the caller's name of each entry",
             get(events),
         )
-        .tag("audit")
         .permission("audit:ListAuditEntries")
         .query([PROJECT, CALLER, KIND, STACK, FORMATION, ALLOWED, SINCE, UNTIL, BEFORE, LIMIT])
         .returns::<wire::AuditEvents>(200)
         .refuses(&[400, 401, 403]),
         Endpoint::new("/audit-log", "searchAuditLog", "List decisions by action, newest first", get(search))
-            .tag("audit")
             .permission("audit:ListAuditEntries")
             .query([PROJECT])
             .query(SEARCH)

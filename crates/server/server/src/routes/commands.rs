@@ -50,16 +50,13 @@ const DEFAULT_RESULTS: usize = 50;
 const MOST: usize = 200;
 
 pub(crate) fn endpoints() -> Vec<Endpoint> {
-    let route = |path: &str, id: &str, summary: &str, handler| {
-        Endpoint::new(path, id, summary, handler).tag("formae")
-    };
     vec![
-        route("/commands/status", "listCommands", "List commands, newest first", get(list))
+        Endpoint::new("/commands/status", "listCommands", "List commands, newest first", get(list))
             .query([PROJECT, QUERY, MAX_RESULTS, ID])
             .query(FILTERS)
             .returns::<wire::CommandStatuses>(200)
             .refuses(&[400, 401, 403, 404]),
-        route(
+        Endpoint::new(
             "/commands/{command_id}/status",
             "getCommandStatus",
             "Get a command with the state of each resource",
@@ -67,7 +64,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         )
         .returns::<wire::CommandStatuses>(200)
         .refuses(&[401, 404]),
-        route("/commands/cancel", "cancelCommands", "Ask commands to stop", post(cancel))
+        Endpoint::new("/commands/cancel", "cancelCommands", "Ask commands to stop", post(cancel))
             .may_take::<wire::CancelCommands>()
             .returns::<wire::CanceledCommands>(202)
             .refuses(&[400, 401, 403, 404, 409, 413]),

@@ -29,7 +29,6 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             "Show the drift of a stack, whose root modules are read with a forma's code",
             post(show_declared),
         )
-        .tag("formae")
         .permission("stacks:PlanStack")
         .takes::<wire::CheckDrift>()
         .returns::<wire::StackDrift>(200)
@@ -42,7 +41,6 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             "Show a stack's drift, by its other name",
         ),
         Endpoint::new("/drift", "getProjectDrift", "Show the drift of a project", get(show_project))
-            .tag("formae")
             .permission("stacks:PlanStack")
             .query([PROJECT])
             .returns::<wire::ProjectDrift>(200)
@@ -54,7 +52,6 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
 /// A route that reports one stack's drift.
 fn of_stack(path: &'static str, id: &'static str, summary: &'static str) -> Endpoint {
     Endpoint::new(path, id, summary, get(show_stack))
-        .tag("formae")
         .permission("stacks:PlanStack")
         .query([PROJECT])
         .returns::<wire::StackDrift>(200)

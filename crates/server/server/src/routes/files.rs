@@ -22,7 +22,7 @@ const FIELDS: [&str; 7] = ["project_id", "content", "prefix", "filename", "conte
 
 pub(crate) fn endpoints() -> Vec<Endpoint> {
     let route = |path: &str, id: &str, action: &str, summary: &str, handler| {
-        Endpoint::new(path, id, summary, handler).tag("files").permission(action).refuses(&[401, 403])
+        Endpoint::new(path, id, summary, handler).permission(action).refuses(&[401, 403])
     };
     let downloaded = json!({
         "type": "object",

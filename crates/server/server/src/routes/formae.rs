@@ -105,7 +105,6 @@ const PLANNED_OUTPUTS: Parameter = Parameter::boolean(
 pub(crate) fn endpoints() -> Vec<Endpoint> {
     vec![
         Endpoint::new("/commands", "submitCommand", "Apply or destroy a forma", post(submit))
-            .tag("formae")
             .permission("stacks:ApplyStack")
             .query([UNKNOWN_OUTCOMES, SOURCE_PROJECT, SOURCE_MOVED, SOURCE_ENVIRONMENT, TAKE_OVER])
             .query([REFRESH, AS_SAVED, ON_FAILURE, TERRAFORM_PLAN, PLANNED_OUTPUTS])
@@ -121,7 +120,6 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             "Discover unmanaged resources on targets",
             post(discover),
         )
-        .tag("formae")
         .permission("stacks:ApplyStack")
         .query([TYPES])
         .may_take::<wire::Discover>()
@@ -129,14 +127,12 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         .refuses(&[400, 401, 403, 404])
         .patient(),
         Endpoint::new("/extract", "extractForma", "Generate a forma from existing resources", get(extract))
-            .tag("formae")
             .permission("stacks:ListStacks")
             .query([PROJECT, QUERY, SPLIT, NEW_STACK, OUTPUT_SCHEMA, SCHEMA_LOCATION, SECRETS])
             .returns::<wire::ExtractAnswer>(200)
             .refuses(&[400, 401, 403, 404])
             .patient(),
         Endpoint::new("/commands/graph", "graphForma", "Get the graph of a forma", post(graph))
-            .tag("formae")
             .permission("stacks:PlanStack")
             .query([VALIDATE, PROVIDERS, ROOTS, LAST_SYNC, LIVE])
             .takes::<wire::GraphForma>()

@@ -66,7 +66,6 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     };
     vec![
         Endpoint::new("/formations/validate", "validateFormation", "Validate a template", post(validate))
-            .tag("formations")
             .query([OFFLINE, PROVIDERS])
             .takes::<ValidateFormation>()
             .returns::<wire::Validation>(200)
@@ -74,7 +73,6 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             // Handlers of custom types may take their time.
             .patient(),
         Endpoint::new("/formations/graph", "graphFormation", "Show a template's graph", post(graph))
-            .tag("formations")
             .takes::<GraphFormation>()
             .returns::<wire::Graph>(200)
             .refuses(&[400, 401, 413]),
@@ -84,7 +82,6 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             "Get the JSON Schema of templates",
             get(schema),
         )
-        .tag("formations")
         .answers(200, serde_json::json!({ "type": "object" }))
         .refuses(&[401]),
         route("/formations/plan", "PlanFormation", "Plan a deploy", post(plan))

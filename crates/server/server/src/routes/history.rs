@@ -34,12 +34,10 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     let path = "/commands/{command_id}/plan";
     vec![
         Endpoint::new(path, "getCommandPlan", "Get the plan that a command applied", get(plan))
-            .tag("formae")
             .permission("stacks:PlanStack")
             .returns::<wire::FormaAnswer>(200)
             .refuses(&[401, 403, 404]),
         Endpoint::new("/blame", "blameResource", "Find the operation that set each property", get(blame))
-            .tag("formae")
             .permission("stacks:ListStacks")
             .query([PROJECT, ADDRESS, LIVE])
             .returns::<wire::Blame>(200)
@@ -51,7 +49,6 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             "Return a stack to an earlier operation",
             post(roll_back),
         )
-        .tag("formae")
         .permission("stacks:ApplyStack")
         .query([UNKNOWN_OUTCOMES, SOURCE_ENVIRONMENT, SOURCE_PROJECT, TAKE_OVER])
         .takes::<wire::Rollback>()
@@ -60,7 +57,6 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         .refuses(&[400, 401, 403, 404, 409, 413])
         .patient(),
         Endpoint::new("/rotate", "rotateSecret", "Rotate a generated secret", post(rotate))
-            .tag("formae")
             .permission("stacks:ApplyStack")
             .query([SOURCE_ENVIRONMENT, SOURCE_PROJECT, TAKE_OVER])
             .takes::<wire::Rotation>()

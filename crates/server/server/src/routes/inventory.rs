@@ -25,8 +25,7 @@ const SLICE: [Parameter; 2] = [
 ];
 
 pub(crate) fn endpoints() -> Vec<Endpoint> {
-    let route =
-        |path, id: &str, summary: &str, handler| Endpoint::new(path, id, summary, handler).tag("formae");
+    let route = |path, id: &str, summary: &str, handler| Endpoint::new(path, id, summary, handler);
     let inventory = |path, id: &str, summary: &str, schema: &str, handler| {
         route(path, id, summary, handler)
             .permission("stacks:ListStacks")

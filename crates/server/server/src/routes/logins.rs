@@ -16,11 +16,9 @@ const ACTOR: Parameter = Parameter::string("actor", "Only the logins of this use
 pub(crate) fn endpoints() -> Vec<Endpoint> {
     vec![
         Endpoint::new("/whoami", "whoami", "Describe the credential of the request", get(whoami))
-            .tag("logins")
             .returns::<wire::Identity>(200)
             .refuses(&[401]),
         Endpoint::new("/logins", "listLogins", "List your own logins, or as an admin all", get(list))
-            .tag("logins")
             .permission("logins:ListLogins")
             .query([ACTOR])
             .returns_page::<wire::LoginEntry>()
@@ -31,7 +29,6 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             "End one of your own logins, or as an admin any; the id `current` logs out",
             delete(destroy),
         )
-        .tag("logins")
         .permission("logins:DeleteLogin")
         .answers_nothing()
         .refuses(&[400, 401, 403, 404]),

@@ -16,7 +16,6 @@ use formwork_forma_model::{Lookup, LookupKind, StateQuestion};
 pub(crate) fn endpoints() -> Vec<Endpoint> {
     vec![
         Endpoint::new("/lookups", "lookUp", "Read a data source or outputs", post(look_up))
-            .tag("formae")
             .permission("stacks:PlanStack")
             .takes::<wire::LookupRequest>()
             .returns::<wire::LookupAnswer>(200)

@@ -29,7 +29,6 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             "Whether the server needs a module's code",
             get(ask),
         )
-        .tag("formae")
         .permission(SEND)
         .query([PROJECT, TARGET])
         .answers(200, flag("needed"))
@@ -39,7 +38,6 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             "Store a module's code, if it is needed",
             put(send),
         )
-        .tag("formae")
         .permission(SEND)
         .query([PROJECT, TARGET])
         .body(serde_json::json!({ "type": "object", "description": "The module's `manifest` and `files`." }))

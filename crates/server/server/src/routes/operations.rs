@@ -22,7 +22,7 @@ const LAST_EVENT_ID: &str = "last-event-id";
 
 pub(crate) fn endpoints() -> Vec<Endpoint> {
     let route = |path: &str, id: &str, summary: &str, handler| {
-        Endpoint::new(path, id, summary, handler).tag("operations").refuses(&[401, 404])
+        Endpoint::new(path, id, summary, handler).refuses(&[401, 404])
     };
     vec![
         route("/operations/{operation_id}", "getOperation", "Get an operation", get(show))

@@ -26,7 +26,6 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             "Check the graph of an orchestration",
             post(validate),
         )
-        .tag("orchestrations")
         .permission("orchestrations:ValidateOrchestration")
         .body_of(body)
         .returns::<wire::Validation>(200)

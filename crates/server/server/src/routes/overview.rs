@@ -54,7 +54,6 @@ const ALL: Parameter = Parameter::boolean(
 pub(crate) fn endpoints() -> Vec<Endpoint> {
     let view = |path: &str, id: &str, summary: &str, handler| {
         Endpoint::new(path, id, summary, handler)
-            .tag("formae")
             .permission("stacks:ListStacks")
             .query([PROJECT])
             .refuses(&[400, 401, 403])

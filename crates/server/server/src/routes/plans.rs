@@ -25,7 +25,6 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     let found = serde_json::json!({ "type": "object", "properties": found });
     vec![
         Endpoint::new("/plans/{plan_hash}", "getPlan", "Get a saved plan", get(show))
-            .tag("formations")
             .permission("formations:PlanFormation")
             .query([OBSERVE])
             .returns::<wire::SavedPlan>(200)
@@ -37,14 +36,12 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             "Check a saved plan as its apply would, and change nothing",
             post(check),
         )
-        .tag("formations")
         .permission("formations:PlanFormation")
         .takes::<ApplyPlan>()
         .answers(200, serde_json::json!({ "allOf": [reference("SavedPlan"), found] }))
         .refuses(&[400, 401, 403, 404, 413])
         .patient(),
         Endpoint::new("/plans/{plan_hash}/apply", "applyPlan", "Apply a saved plan", post(apply))
-            .tag("formations")
             .permission("formations:UpdateFormation")
             .query([WAIT, SOURCE_ENVIRONMENT])
             .takes::<ApplyPlan>()

@@ -30,10 +30,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     let mut listed = page_of("ProjectPrice");
     listed["properties"]["prices"] = prices;
     let route = |id: &str, action: &str, summary: &str, handler| {
-        Endpoint::new(path, id, summary, handler)
-            .tag("projects")
-            .permission(action)
-            .refuses(&[400, 401, 403, 404])
+        Endpoint::new(path, id, summary, handler).permission(action).refuses(&[400, 401, 403, 404])
     };
     vec![
         route("getProjectPrices", "projects:GetProjectPrices", "The prices of a project", get(list))

@@ -16,7 +16,6 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             "Get the progress of the caller's running request that has this id in its header `Formwork-Progress`",
             get(progress),
         )
-        .tag("system")
         .returns::<wire::RequestProgress>(200)
         .refuses(&[401, 404]),
     ]

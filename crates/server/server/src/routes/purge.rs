@@ -19,7 +19,6 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             "Remove credentials from the outputs of old records",
             post(purge),
         )
-        .tag("formations")
         .permission("formations:PurgeSecretOutputs")
         .query([DRY_RUN])
         .returns::<wire::SecretOutputPurge>(200)

@@ -19,7 +19,6 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         "A state of version 4 that has only outputs. Secret ones need the right to reveal them.";
     vec![
         Endpoint::new(REMOTE_STATE_PATH, "getTerraformOutputs", summary, get(outputs))
-            .tag("formae")
             .permission("stacks:ListStacks")
             .query([PROJECT, STACK])
             .answers(200, serde_json::json!({ "type": "object", "description": description }))

@@ -49,11 +49,8 @@ const COMPARE: Parameter = Parameter::boolean(
 const APPROVE: &str = "stacks:ApprovePlan";
 
 pub(crate) fn endpoints() -> Vec<Endpoint> {
-    let route = |path: &str, id: &str, summary: &str, handler| {
-        Endpoint::new(path, id, summary, handler).tag("reviews")
-    };
     let decision = |verb: &str, summary: &str, handler| {
-        route(&format!("/reviews/{{review_id}}/{verb}"), &format!("{verb}Review"), summary, handler)
+        Endpoint::new(format!("/reviews/{{review_id}}/{verb}"), format!("{verb}Review"), summary, handler)
             .permission(APPROVE)
             .may_take::<wire::DecideReview>()
             .returns::<wire::Review>(200)
@@ -61,7 +58,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     };
     let requirements = "/approval-requirements";
     vec![
-        route("/reviews", "submitReview", "Plan a change and keep it for approval", post(submit))
+        Endpoint::new("/reviews", "submitReview", "Plan a change and keep it for approval", post(submit))
             .permission("stacks:PlanStack")
             .query([UNKNOWN_OUTCOMES, SOURCE_ENVIRONMENT, SOURCE_PROJECT, SOURCE_MOVED, TAKE_OVER])
             .query([REFRESH, REFRESH_RESOURCES, ON_FAILURE, FORCE])
@@ -70,16 +67,16 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             .returns::<wire::SupersededReviews>(200)
             .refuses(&[400, 401, 403, 404, 409, 413, 429])
             .patient(),
-        route("/reviews", "listReviews", "List reviews, newest first", get(list))
+        Endpoint::new("/reviews", "listReviews", "List reviews, newest first", get(list))
             .query([PROJECT, STATUS, STACK, SOURCE])
             .returns_page::<wire::Review>()
             .refuses(&[400, 401, 403]),
-        route("/reviews/{review_id}", "getReview", "Get a review with its plan", get(show))
+        Endpoint::new("/reviews/{review_id}", "getReview", "Get a review with its plan", get(show))
             .returns::<wire::Review>(200)
             .refuses(&[401, 404]),
         decision("approve", "Approve a review", post(approve)),
         decision("reject", "Reject or withdraw a review", post(reject)),
-        route(
+        Endpoint::new(
             "/reviews/{review_id}/apply",
             "applyReview",
             "Start the plan of an approved review",
@@ -93,7 +90,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         .returns::<wire::Review>(202)
         .refuses(&[400, 401, 403, 404, 409, 413])
         .patient(),
-        route(
+        Endpoint::new(
             requirements,
             "listApprovalRequirements",
             "List the stacks that require approval",
@@ -102,7 +99,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         .query([PROJECT, GUARDIAN])
         .returns_list::<wire::ApprovalRequirement>()
         .refuses(&[400, 401, 403]),
-        route(requirements, "requireApproval", "Make a stack require approval", post(require))
+        Endpoint::new(requirements, "requireApproval", "Make a stack require approval", post(require))
             .permission(APPROVE)
             .takes::<wire::ApprovalRequirement>()
             .answers_nothing()

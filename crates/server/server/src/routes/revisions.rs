@@ -16,7 +16,6 @@ const ALL: &str = "/formations/{formation_id}/revisions";
 pub(crate) fn endpoints() -> Vec<Endpoint> {
     let gets = |path: &str, id: &str, summary: &str, handler| {
         Endpoint::new(path, id, summary, handler)
-            .tag("formations")
             .permission("formations:GetFormation")
             .refuses(&[401, 403, 404])
     };

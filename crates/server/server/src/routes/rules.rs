@@ -18,8 +18,7 @@ const STORE: &str = "rules:StoreRule";
 const TESTED: usize = 1_000;
 
 pub(crate) fn endpoints() -> Vec<Endpoint> {
-    let route =
-        |path: &str, id: &str, summary: &str, handler| Endpoint::new(path, id, summary, handler).tag("rules");
+    let route = |path: &str, id: &str, summary: &str, handler| Endpoint::new(path, id, summary, handler);
     vec![
         route("/rules", "listRules", "List the rules that every plan must pass", get(list))
             .permission("rules:ListRules")

@@ -37,7 +37,6 @@ const OUTPUT: Parameter = Parameter::string("name", "The output's name. Required
 pub(crate) fn endpoints() -> Vec<Endpoint> {
     vec![
         Endpoint::new("/state", "listState", "List the resources in the state", get(list))
-            .tag("formae")
             .permission("stacks:ListStacks")
             .query([PROJECT, ADDRESS, FORMATION, ONLY_STACK])
             .returns_list::<wire::StateEntry>()
@@ -48,7 +47,6 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             "Forget resources and keep their objects",
             post(remove),
         )
-        .tag("formae")
         .permission("stacks:DestroyStack")
         .query([SOURCE_ENVIRONMENT, SOURCE_PROJECT, TAKE_OVER])
         .takes::<wire::StateCommand>()
@@ -62,7 +60,6 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             "Give a resource another stack or label",
             post(move_resource),
         )
-        .tag("formae")
         .permission("stacks:ApplyStack")
         .query([SOURCE_ENVIRONMENT, SOURCE_PROJECT, TAKE_OVER])
         .takes::<wire::StateMove>()
@@ -71,7 +68,6 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         .refuses(&[400, 401, 403, 404, 409])
         .patient(),
         Endpoint::new("/outputs", "listStackOutputs", "List the outputs of stacks", get(outputs))
-            .tag("formae")
             .permission("stacks:ListStacks")
             .query([PROJECT])
             .returns_list::<wire::StackOutputs>()
@@ -82,7 +78,6 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             "Reveal a secret output of a stack",
             get(secret_output),
         )
-        .tag("formae")
         .permission("stack-secrets:ReadStackSecrets")
         .query([PROJECT, STACK, OUTPUT])
         .returns::<wire::StackOutputs>(200)

@@ -22,28 +22,23 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     let object = || serde_json::json!({ "type": "object" });
     vec![
         Endpoint::new("/health", "getHealth", "Whether the server is there", get(health))
-            .tag("system")
             .answers(200, object())
             .unversioned()
             .open(),
         Endpoint::new("/health", "getApiHealth", "The same as `/health`", get(health))
-            .tag("system")
             .answers(200, object())
             .open(),
         Endpoint::new("/ready", "getReadiness", "Whether the server can take requests", get(ready))
-            .tag("system")
             .answers(200, object())
             .refuses(&[503])
             .unversioned()
             .open(),
         Endpoint::new("/metrics", "getMetrics", "Prometheus metrics", get(metrics))
-            .tag("system")
             .permission("metrics:GetMetrics")
             .answers(200, serde_json::json!({ "type": "string" }))
             .refuses(&[401, 403, 404])
             .unversioned(),
         Endpoint::new("/openapi.json", "getOpenapi", "This document", get(document))
-            .tag("system")
             .answers(200, object())
             .refuses(&[401]),
     ]

@@ -68,38 +68,49 @@ pub(crate) fn table_with(extensions: &Extensions) -> Vec<Endpoint> {
 
 /// All routes, with their handlers.
 pub(crate) fn table() -> Vec<Endpoint> {
-    let mut all = routes::formations::endpoints();
-    all.extend(routes::drift::endpoints());
-    all.extend(routes::formae::endpoints());
-    all.extend(routes::inventory::endpoints());
-    all.extend(routes::state::endpoints());
-    all.extend(routes::remote_state::endpoints());
-    all.extend(routes::terraform::endpoints());
-    all.extend(routes::lookups::endpoints());
-    all.extend(routes::upkeep::endpoints());
-    all.extend(routes::commands::endpoints());
-    all.extend(routes::history::endpoints());
-    all.extend(routes::reviews::endpoints());
-    all.extend(routes::rules::endpoints());
-    all.extend(routes::module_code::endpoints());
-    all.extend(routes::overview::endpoints());
-    all.extend(routes::revisions::endpoints());
-    all.extend(routes::purge::endpoints());
-    all.extend(routes::plans::endpoints());
-    all.extend(routes::operations::endpoints());
-    all.extend(routes::projects::endpoints());
-    all.extend(routes::tokens::endpoints());
-    all.extend(routes::users::endpoints());
-    all.extend(routes::logins::endpoints());
-    all.extend(routes::sign_on::endpoints());
-    all.extend(routes::console::endpoints());
-    all.extend(routes::audit::endpoints());
-    all.extend(routes::prices::endpoints());
-    all.extend(routes::orchestrations::endpoints());
-    all.extend(routes::files::endpoints());
-    all.extend(routes::resources::endpoints());
-    all.extend(routes::progress::endpoints());
-    all.extend(routes::system::endpoints());
+    let groups = [
+        ("formations", routes::formations::endpoints()),
+        ("formae", routes::drift::endpoints()),
+        ("formae", routes::formae::endpoints()),
+        ("formae", routes::inventory::endpoints()),
+        ("formae", routes::state::endpoints()),
+        ("formae", routes::remote_state::endpoints()),
+        ("formae", routes::terraform::endpoints()),
+        ("formae", routes::lookups::endpoints()),
+        ("formae", routes::upkeep::endpoints()),
+        ("formae", routes::commands::endpoints()),
+        ("formae", routes::history::endpoints()),
+        ("reviews", routes::reviews::endpoints()),
+        ("rules", routes::rules::endpoints()),
+        ("formae", routes::module_code::endpoints()),
+        ("formae", routes::overview::endpoints()),
+        ("formations", routes::revisions::endpoints()),
+        ("formations", routes::purge::endpoints()),
+        ("formations", routes::plans::endpoints()),
+        ("operations", routes::operations::endpoints()),
+        ("projects", routes::projects::endpoints()),
+        ("tokens", routes::tokens::endpoints()),
+        ("users", routes::users::endpoints()),
+        ("logins", routes::logins::endpoints()),
+        ("auth", routes::sign_on::endpoints()),
+        ("logins", routes::console::endpoints()),
+        ("audit", routes::audit::endpoints()),
+        ("projects", routes::prices::endpoints()),
+        ("orchestrations", routes::orchestrations::endpoints()),
+        ("files", routes::files::endpoints()),
+        ("", routes::resources::endpoints()),
+        ("system", routes::progress::endpoints()),
+        ("system", routes::system::endpoints()),
+    ];
+    let mut all = Vec::new();
+    for (tag, endpoints) in groups {
+        // A route may have a tag of its own, as those of the platform's types all do.
+        all.extend(
+            endpoints
+                .into_iter()
+                .map(|endpoint| if endpoint.tag.is_empty() { endpoint.tag(tag) } else { endpoint }),
+        );
+    }
     // The parameters that all routes which plan or start operations share are added here, once.
     for endpoint in all
         .iter_mut()

@@ -27,7 +27,6 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             "Generate a forma from a Terraform state",
             post(extract),
         )
-        .tag("formae")
         .permission("stacks:ApplyStack")
         .takes::<wire::TerraformExtract>()
         .returns::<wire::ExtractAnswer>(200)
@@ -39,7 +38,6 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             "Export a stack with its secrets as a Terraform configuration and state",
             get(export),
         )
-        .tag("formae")
         .permission("stack-secrets:ReadStackSecrets")
         .query([PROJECT, STACK])
         .returns::<wire::TerraformExport>(200)

@@ -20,14 +20,12 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             "Refresh the state from the live objects",
             post(synchronize),
         )
-        .tag("formae")
         .permission("stacks:PlanStack")
         .may_take::<wire::Synchronize>()
         .returns::<wire::Synchronized>(200)
         .refuses(&[400, 401, 403])
         .patient(),
         Endpoint::new("/admin/check-ttl", "checkTtl", "End the stacks whose time is up", post(check_ttl))
-            .tag("formae")
             .permission("stacks:DestroyStack")
             .query([PROJECT])
             .returns_list::<wire::PolicyActed>()
@@ -39,7 +37,6 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             "Reconcile a stack that has an auto-reconcile policy",
             post(reconcile),
         )
-        .tag("formae")
         .permission("stacks:ApplyStack")
         .query([PROJECT])
         .returns::<wire::StackReconciled>(200)
@@ -52,7 +49,6 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             "Give up the targets that were out of reach for too long",
             post(reap),
         )
-        .tag("formae")
         .permission("stacks:DestroyStack")
         .query([PROJECT])
         .returns::<wire::TargetsReaped>(200)

@@ -21,7 +21,6 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     let mut all = public();
     all.push(
         Endpoint::new("/users/me", "getCurrentUser", "Get the user of the credential", get(me))
-            .tag("users")
             .returns::<wire::User>(200)
             .refuses(&[401, 404]),
     );
@@ -32,7 +31,6 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             "Change your own password, and end your logins",
             put(change_password),
         )
-        .tag("users")
         .takes::<ChangePassword>()
         .answers_nothing()
         .refuses(&[400, 401, 403, 409, 413, 429]),
@@ -50,13 +48,11 @@ fn public() -> Vec<Endpoint> {
             "Create the first user, an admin",
             post(bootstrap),
         )
-        .tag("users")
         .takes::<Credentials>()
         .returns::<wire::User>(201)
         .refuses(&[400, 401, 403, 409, 413])
         .open(),
         Endpoint::new("/users/login", "loginUser", "Log in", post(login))
-            .tag("users")
             .takes::<Credentials>()
             .returns::<wire::Login>(200)
             .refuses(&[400, 401, 403, 413, 429])

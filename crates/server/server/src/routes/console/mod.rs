@@ -25,7 +25,7 @@ const LOGIN_BODY: usize = 8 << 10;
 
 pub(crate) fn endpoints() -> Vec<Endpoint> {
     let route = |path: &str, id: &str, summary: &str, handler| {
-        Endpoint::new(format!("/console/{path}"), id, summary, handler).tag("logins")
+        Endpoint::new(format!("/console/{path}"), id, summary, handler)
     };
     vec![
         route("options", "getConsoleOptions", "List the ways to sign in", get(options))

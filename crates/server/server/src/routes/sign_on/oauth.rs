@@ -19,7 +19,6 @@ const POLL_SECONDS: u64 = 2;
 pub(super) fn endpoints() -> Vec<Endpoint> {
     vec![
         Endpoint::new("/auth/device", "startDeviceSignIn", "Begin a CLI's sign-in (RFC 8628)", post(device))
-            .tag("auth")
             .returns::<DeviceAuthorization>(200)
             .refuses(&[404, 429])
             .open(),
@@ -29,7 +28,6 @@ pub(super) fn endpoints() -> Vec<Endpoint> {
             "Poll a CLI's sign-in (RFC 8628), or exchange a CI job's token (RFC 8693)",
             post(token),
         )
-        .tag("auth")
         .takes::<TokenRequest>()
         .returns::<IssuedLogin>(200)
         .refuses(&[400, 404, 413, 429, 503])
