@@ -1,8 +1,7 @@
 //! `/audit`, `/audit/events` and `/audit-log`: read the log of access decisions. The last has the form of SOAT, an
 //! agent platform with a compatible API.
 
-use super::{RouteResult, json, page};
-use crate::caller::Admitted;
+use super::{Admitted, RouteResult, json, page};
 use crate::endpoint::{Endpoint, PAGING};
 use crate::failure::ApiFailure;
 use crate::parameter::Parameter;

@@ -1,9 +1,8 @@
 //! `/commands/…`: list commands, show their progress and cancel them. A command is an operation such as an apply.
 
 use super::history::provenance;
-use super::{BodyReader, Id, RouteResult, json};
+use super::{Admitted, BodyReader, Id, RouteResult, json};
 use crate::app::App;
-use crate::caller::Admitted;
 use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
 use crate::parameter::Parameter;

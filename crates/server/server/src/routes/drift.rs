@@ -2,8 +2,7 @@
 //! outside Formwork.
 
 use super::formae::{PROJECT, forma};
-use super::{BodyReader, Id, RouteResult, json};
-use crate::caller::Admitted;
+use super::{Admitted, BodyReader, Id, RouteResult, json};
 use crate::endpoint::Endpoint;
 use crate::routing::{get, post};
 use axum::extract::Request;

@@ -1,7 +1,6 @@
 //! The bytes of files: `/files/upload/base64`, `/files/{file_id}/download` and `…/download/base64`.
 
-use super::{BodyReader, Id, RouteResult, detached, json};
-use crate::caller::Admitted;
+use super::{Admitted, BodyReader, Id, RouteResult, detached, json};
 use crate::endpoint::Endpoint;
 use crate::routing::{get, post};
 use crate::schema::reference;

@@ -2,10 +2,9 @@
 //!
 //! Clients evaluate a forma and send it as JSON.
 
-use super::{BodyReader, RouteResult, command_form, detached, json, large_answer};
+use super::{Admitted, BodyReader, RouteResult, command_form, detached, json, large_answer};
 use crate::app::App;
 use crate::body::{RejectedBody, shaped};
-use crate::caller::Admitted;
 use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
 use crate::parameter::Parameter;

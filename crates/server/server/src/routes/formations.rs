@@ -1,9 +1,8 @@
 //! `/formations`: the routes of the template workflow.
 
 use super::formae::PROVIDERS;
-use super::{BodyReader, Id, RouteResult, detached, json, page};
+use super::{Admitted, BodyReader, Id, RouteResult, detached, json, page};
 use crate::app::App;
-use crate::caller::Admitted;
 use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
 use crate::parameter::Parameter;

@@ -2,8 +2,7 @@
 //! earlier operation, and rotate a generated secret.
 
 use super::formae::{PROJECT, applied, shown};
-use super::{BodyReader, Id, RouteResult, detached, json, large_answer};
-use crate::caller::Admitted;
+use super::{Admitted, BodyReader, Id, RouteResult, detached, json, large_answer};
 use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
 use crate::parameter::Parameter;

@@ -2,9 +2,8 @@
 //! installed.
 
 use super::formae::{PROJECT, QUERY, asked};
-use super::{Id, RouteResult, json};
+use super::{Admitted, Id, RouteResult, json};
 use crate::app::App;
-use crate::caller::Admitted;
 use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
 use crate::parameter::Parameter;

@@ -1,7 +1,6 @@
 //! `/logins` and `/whoami`. No response here contains a token (INV-9).
 
-use super::{Id, RouteResult, json, page};
-use crate::caller::Admitted;
+use super::{Admitted, Id, RouteResult, json, page};
 use crate::credential_views as views;
 use crate::endpoint::Endpoint;
 use crate::parameter::Parameter;

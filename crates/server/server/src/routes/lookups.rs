@@ -1,7 +1,6 @@
 //! `/lookups`: reads a data source or a stack's outputs for a forma that is being evaluated.
 
-use super::{BodyReader, RouteResult, detached, json};
-use crate::caller::Admitted;
+use super::{Admitted, BodyReader, RouteResult, detached, json};
 use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
 use crate::plan_views::lookup_view;

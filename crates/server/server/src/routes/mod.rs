@@ -39,8 +39,9 @@ pub(crate) mod users;
 
 use crate::app::App;
 use crate::body::{self, RejectedBody};
+use crate::caller::Caller;
 use crate::failure::ApiFailure;
-use crate::query::Slice;
+use crate::query::{Query, Slice};
 use crate::request_context;
 use axum::extract::{FromRequestParts, Path, Request};
 use axum::http::request::Parts;
@@ -161,6 +162,24 @@ impl BodyReader {
             Ok(_) => refused.failure,
             Err(fault) => fault,
         }
+    }
+}
+
+/// The extractor for a request that the guard has authenticated and admitted. The use case still has to authorise it.
+struct Admitted {
+    app: App,
+    principal: Principal,
+    query: Query,
+}
+
+impl FromRequestParts<App> for Admitted {
+    type Rejection = ApiFailure;
+
+    async fn from_request_parts(parts: &mut Parts, app: &App) -> Result<Self, ApiFailure> {
+        let Some(Caller(principal)) = parts.extensions.get::<Caller>().cloned() else {
+            return Err(ApiFailure::internal("a route without authentication"));
+        };
+        Ok(Self { app: app.clone(), principal, query: Query::from_request_parts(parts, app).await? })
     }
 }
 

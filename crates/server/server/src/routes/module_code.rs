@@ -1,10 +1,9 @@
 //! `/module-code`: the packages of Terraform modules, which a client sends before it plans their calls.
 
 use super::formae::PROJECT;
-use super::{Id, RouteResult, json};
+use super::{Admitted, Id, RouteResult, json};
 use crate::app::App;
 use crate::body::read_bytes;
-use crate::caller::Admitted;
 use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
 use crate::parameter::Parameter;

@@ -1,7 +1,6 @@
 //! `/operations`: show an operation (one run of a plan), follow its events, or cancel it.
 
-use super::{BodyReader, Id, RouteResult, json};
-use crate::caller::Admitted;
+use super::{Admitted, BodyReader, Id, RouteResult, json};
 use crate::endpoint::{Endpoint, PAGING};
 use crate::failure::ApiFailure;
 use crate::parameter::Parameter;

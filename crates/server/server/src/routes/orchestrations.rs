@@ -1,7 +1,6 @@
 //! `/orchestrations/validate`: checking a graph without making an orchestration.
 
-use super::{BodyReader, RouteResult, json};
-use crate::caller::Admitted;
+use super::{Admitted, BodyReader, RouteResult, json};
 use crate::endpoint::Endpoint;
 use crate::routing::post;
 use crate::views;

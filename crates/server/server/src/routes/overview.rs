@@ -1,8 +1,7 @@
 //! `/overview` and `/stacks/{stack}/graph`: views of the state that call no provider.
 
 use super::formae::PROJECT;
-use super::{Id, RouteResult, drift, json, page, state};
-use crate::caller::Admitted;
+use super::{Admitted, Id, RouteResult, drift, json, page, state};
 use crate::endpoint::{Endpoint, PAGING};
 use crate::failure::ApiFailure;
 use crate::parameter::Parameter;

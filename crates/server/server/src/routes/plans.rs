@@ -1,8 +1,7 @@
 //! `/plans`: show, check or apply a saved plan of a formation, by its hash.
 
 use super::formations::{WAIT, deployed};
-use super::{BodyReader, Id, RouteResult, detached, json};
-use crate::caller::Admitted;
+use super::{Admitted, BodyReader, Id, RouteResult, detached, json};
 use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
 use crate::parameter::Parameter;

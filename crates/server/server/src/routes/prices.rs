@@ -1,7 +1,6 @@
 //! `/projects/{project_id}/prices`: a project's whole price list.
 
-use super::{BodyReader, Id, RouteResult, detached, json};
-use crate::caller::Admitted;
+use super::{Admitted, BodyReader, Id, RouteResult, detached, json};
 use crate::endpoint::{Endpoint, PAGING};
 use crate::failure::ApiFailure;
 use crate::routing::{get, put};

@@ -1,7 +1,6 @@
 //! `/progress`: how far a request of the caller is.
 
-use super::{Id, RouteResult, json};
-use crate::caller::Admitted;
+use super::{Admitted, Id, RouteResult, json};
 use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
 use crate::routing::get;

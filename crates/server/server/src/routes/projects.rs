@@ -1,7 +1,6 @@
 //! `/projects`: create, read, update and delete projects.
 
-use super::{BodyReader, Id, RouteResult, json, page};
-use crate::caller::Admitted;
+use super::{Admitted, BodyReader, Id, RouteResult, json, page};
 use crate::endpoint::Endpoint;
 use crate::routing::{delete, get, patch, post};
 use crate::views;

@@ -1,7 +1,6 @@
 //! `/formations/purge-secret-outputs`: lets an admin remove credentials from the stored outputs of formations.
 
-use super::{RouteResult, detached, json};
-use crate::caller::Admitted;
+use super::{Admitted, RouteResult, detached, json};
 use crate::endpoint::Endpoint;
 use crate::parameter::Parameter;
 use crate::routing::post;

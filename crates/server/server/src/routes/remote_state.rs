@@ -1,8 +1,7 @@
 //! `/outputs/terraform`: a stack's outputs as a Terraform state without resources, for `terraform_remote_state`.
 
 use super::formae::PROJECT;
-use super::{RouteResult, json};
-use crate::caller::Admitted;
+use super::{Admitted, RouteResult, json};
 use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
 use crate::guard::REMOTE_STATE_PATH;

@@ -3,9 +3,8 @@
 //! formation that owns the object, if there is one.
 
 use super::marks::{RequestEffect, marked, marked_empty, owner};
-use super::{BodyReader, RouteResult, detached, json, page};
+use super::{Admitted, BodyReader, RouteResult, detached, json, page};
 use crate::app::App;
-use crate::caller::Admitted;
 use crate::endpoint::{Endpoint, PAGING};
 use crate::failure::ApiFailure;
 use crate::openapi::type_schema;

@@ -1,9 +1,8 @@
 //! `/reviews` and `/approval-requirements`: plans that wait for approval, and the stacks that require it.
 
 use super::formae::{self, PROJECT};
-use super::{BodyReader, Id, RouteResult, detached, history, json, large_answer, page, state};
+use super::{Admitted, BodyReader, Id, RouteResult, detached, history, json, large_answer, page, state};
 use crate::app::App;
-use crate::caller::Admitted;
 use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
 use crate::parameter::Parameter;

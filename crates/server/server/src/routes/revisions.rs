@@ -1,7 +1,6 @@
 //! `/formations/{formation_id}/revisions`: the template and parameters of each deploy of a formation.
 
-use super::{Id, RouteResult, json, page};
-use crate::caller::Admitted;
+use super::{Admitted, Id, RouteResult, json, page};
 use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
 use crate::routing::get;

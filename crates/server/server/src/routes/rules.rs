@@ -1,8 +1,7 @@
 //! `/rules` and `/rule-tests`: the stored rules that every plan must pass, and trying a rule on past plans.
 
 use super::formae::PROJECT;
-use super::{BodyReader, Id, RouteResult, json};
-use crate::caller::Admitted;
+use super::{Admitted, BodyReader, Id, RouteResult, json};
 use crate::endpoint::Endpoint;
 use crate::routing::{delete, get, post};
 use axum::extract::Request;

@@ -1,8 +1,7 @@
 //! `/state` and `/outputs`: read and edit the recorded state of resources, and read the outputs of stacks.
 
 use super::formae::{PROJECT, applied};
-use super::{BodyReader, RouteResult, detached, json};
-use crate::caller::Admitted;
+use super::{Admitted, BodyReader, RouteResult, detached, json};
 use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
 use crate::parameter::Parameter;

@@ -1,8 +1,7 @@
 //! The server itself: whether it is there and ready, its metrics, and what its API is.
 
-use super::{RouteResult, json};
+use super::{Admitted, RouteResult, json};
 use crate::app::App;
-use crate::caller::Admitted;
 use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
 use crate::guard::KEY_ROTATED;

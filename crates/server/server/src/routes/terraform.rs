@@ -2,8 +2,7 @@
 //! stack into a Terraform configuration and state.
 
 use super::formae::{PROJECT, extracted};
-use super::{BodyReader, RouteResult, detached, json};
-use crate::caller::Admitted;
+use super::{Admitted, BodyReader, RouteResult, detached, json};
 use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
 use crate::parameter::Parameter;

@@ -1,7 +1,6 @@
 //! `/tokens`: bearer tokens. Creating one is the only answer with its plaintext (INV-9).
 
-use super::{BodyReader, Id, RouteResult, json, page};
-use crate::caller::Admitted;
+use super::{Admitted, BodyReader, Id, RouteResult, json, page};
 use crate::credential_views::{token, warn_of_ended};
 use crate::endpoint::Endpoint;
 use crate::routing::{delete, get, post};

@@ -1,8 +1,7 @@
 //! `/admin/{synchronize,check-ttl,reap}` and `/stacks/{stack}/reconcile`: run the server's background jobs on demand.
 
 use super::formae::PROJECT;
-use super::{BodyReader, Id, RouteResult, detached, drift, json};
-use crate::caller::Admitted;
+use super::{Admitted, BodyReader, Id, RouteResult, detached, drift, json};
 use crate::endpoint::Endpoint;
 use crate::routing::post;
 use axum::extract::Request;

@@ -1,8 +1,7 @@
 //! `/users` and `/service-accounts`. Only the response to a login contains its token (INV-9).
 
-use super::{BodyReader, Id, RouteResult, json, page};
+use super::{Admitted, BodyReader, Id, RouteResult, json, page};
 use crate::app::App;
-use crate::caller::Admitted;
 use crate::credential_views::{user as shown, warn_of_ended, warn_of_kept};
 use crate::endpoint::Endpoint;
 use crate::peer::{Peer, Source};

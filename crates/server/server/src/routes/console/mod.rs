@@ -3,9 +3,8 @@
 pub(crate) mod files;
 
 use super::sign_on::start_url;
-use super::{BodyReader, RouteResult, json};
+use super::{Admitted, BodyReader, RouteResult, json};
 use crate::app::App;
-use crate::caller::Admitted;
 use crate::cookies::{self, LOGIN};
 use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;

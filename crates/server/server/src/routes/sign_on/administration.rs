@@ -1,9 +1,8 @@
 //! `/identity-providers` and `/sign-on-rules`. No response contains a client secret.
 
 use crate::app::App;
-use crate::caller::Admitted;
 use crate::endpoint::{Endpoint, PAGING};
-use crate::routes::{BodyReader, Id, RouteResult, json, page};
+use crate::routes::{Admitted, BodyReader, Id, RouteResult, json, page};
 use crate::routing::{MethodHandler, delete, get, patch, post};
 use crate::schema::{page_of, reference};
 use crate::views;
