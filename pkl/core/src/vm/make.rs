@@ -6,7 +6,7 @@ use pkl_parser::ast::ModifierKind;
 use super::amend::narrow;
 use super::{Known, Vm};
 use crate::error::{ErrorCode, Raised, Result};
-use crate::heap::{Items, Object, Order, PropertyKey, Slot};
+use crate::heap::{Items, Object, Order, PropertyKey, Role, Slot};
 use crate::ir::Member;
 use crate::value::{ClassId, ItemsId, ObjectId, Value};
 
@@ -126,39 +126,22 @@ impl<'ir> Vm<'ir> {
 
     /// Copies an object without its cached values. The copy has the original as its parent.
     pub(crate) fn unevaluated_copy(&mut self, object: ObjectId) -> ObjectId {
-        let original = self.heap.object(object);
-        let class = original.class;
-        let shape = original.shape;
-        let slots = original.slots;
-        let items = original.items;
-        let enclosing_this = original.enclosing_this;
-        let enclosing_owner = original.enclosing_owner;
-        let check = original.check;
-        let env = original.env;
-        let body = original.body;
-        let role = original.role;
-        let len = self.heap.shapes.get(shape).len();
-        let slots = self.heap.inherit_slots(slots, len);
-        let items = items.map(|items| {
-            let copy = self.heap.items(items).inherit(None);
-            self.heap.charge(copy.size());
-            self.heap.add_items(copy)
+        let copy = self.with_fresh_slots(object);
+        let items = copy.items.map(|items| {
+            let items = self.heap.items(items).inherit(None);
+            self.heap.charge(items.size());
+            self.heap.add_items(items)
         });
-        let parent = Some(object);
-        self.heap.add_object(Object {
-            class,
-            parent,
-            enclosing_this,
-            enclosing_owner,
-            shape,
-            slots,
-            items,
-            check,
-            env,
-            body,
-            role,
-            forced: false,
-        })
+        self.heap.add_object(Object { parent: Some(object), items, ..copy })
+    }
+
+    /// The record of an object, with new slots that have its definitions and none of its own cached values.
+    #[inline]
+    pub(super) fn with_fresh_slots(&mut self, object: ObjectId) -> Object<'ir> {
+        let original = self.heap.object(object);
+        let len = self.heap.shapes.get(original.shape).len();
+        let slots = self.heap.inherit_slots(original.slots, len);
+        Object { slots, forced: false, ..*self.heap.object(object) }
     }
 
     /// An instance of a class with these properties; the others have their defaults.
@@ -182,39 +165,16 @@ impl<'ir> Vm<'ir> {
 
     /// Copies an object that has only properties, without its cached values. The copy has the original's parent.
     pub(crate) fn unevaluated_sibling(&mut self, object: ObjectId) -> ObjectId {
-        let original = self.heap.object(object);
-        let class = original.class;
-        let parent = original.parent;
-        let shape = original.shape;
-        let slots = original.slots;
-        let enclosing_this = original.enclosing_this;
-        let enclosing_owner = original.enclosing_owner;
-        let env = original.env;
-        let body = original.body;
-        let role = original.role;
-        debug_assert!(original.items.is_none(), "elements would have to be copied");
-        let len = self.heap.shapes.get(shape).len();
-        let slots = self.heap.inherit_slots(slots, len);
-        self.heap.add_object(Object {
-            class,
-            parent,
-            enclosing_this,
-            enclosing_owner,
-            shape,
-            slots,
-            items: None,
-            check: None,
-            env,
-            body,
-            role,
-            forced: false,
-        })
+        let copy = self.with_fresh_slots(object);
+        debug_assert!(copy.items.is_none(), "elements would have to be copied");
+        self.heap.add_object(Object { check: None, ..copy })
     }
 
     /// An instance of a class that defines nothing itself.
     pub(crate) fn new_instance(&mut self, class: ClassId) -> ObjectId {
         let prototype = self.heap.class(class).prototype;
-        self.instantiate_prototype(class, prototype, false)
+        let copy = self.with_fresh_slots(prototype);
+        self.heap.add_object(Object { parent: Some(prototype), role: Role::Plain, ..copy })
     }
 
     /// Returns a value computed from an object's items, such as its key set. `place` selects the field that caches it.

@@ -216,7 +216,8 @@ impl<'ir> Vm<'ir> {
         };
         let class = self.make_class(Owner::Module(id), &ir.class, superclass, ClassKind::Module)?;
         let prototype = self.heap.class(class).prototype;
-        let object = self.instantiate_prototype(class, prototype, true);
+        let object = self.new_instance(class);
+        self.heap.object_mut(object).role = Role::Module;
         self.module_of_object.insert(object, id);
         let state = &mut self.modules[id.index()];
         state.object = Some(object);
@@ -248,9 +249,7 @@ impl<'ir> Vm<'ir> {
                     let index = self.heap.find_property(parent, key).expect("the key is of this object");
                     let mut slot = *self.heap.slot(index);
                     slot.forget_all();
-                    let shape = self.heap.object(target).shape;
-                    let grown = self.heap.shapes.grow_once(shape, std::iter::once(key));
-                    self.regrow(target, grown);
+
                     self.put_property(target, key, slot);
                 }
             }
@@ -261,27 +260,10 @@ impl<'ir> Vm<'ir> {
     /// Creates the object of a module that amends `base`. It keeps the parent's class, and only overrides properties.
     fn amend_module(&mut self, id: ModuleId, ir: &'ir ModuleIr, base: ModuleId) -> Result<()> {
         let parent = self.module_object(base)?;
-        let parent_object = self.heap.object(parent);
-        let class = parent_object.class;
-        let shape = parent_object.shape;
-        let slots = parent_object.slots;
+        let class = self.heap.object(parent).class;
         let members = self.store.class_members(ir, &ir.class);
-        let len = self.heap.shapes.get(shape).len();
-        let slots = self.heap.inherit_slots(slots, len);
-        let object = self.heap.add_object(Object {
-            class,
-            parent: Some(parent),
-            enclosing_this: Value::NULL,
-            enclosing_owner: None,
-            shape,
-            slots,
-            items: None,
-            check: None,
-            env: None,
-            body: None,
-            role: Role::Module,
-            forced: false,
-        });
+        let copy = self.with_fresh_slots(parent);
+        let object = self.heap.add_object(Object { parent: Some(parent), ..copy });
         self.module_of_object.insert(object, id);
         let state = &mut self.modules[id.index()];
         state.object = Some(object);
@@ -366,36 +348,6 @@ impl<'ir> Vm<'ir> {
         let id = self.heap.add_alias(TypeAlias { name: alias.name, module, ir: alias, display_name });
         self.modules[module.index()].aliases[position] = Some(id);
         id
-    }
-
-    /// An object of a class that defines nothing itself.
-    pub(crate) fn instantiate_prototype(
-        &mut self,
-        class: ClassId,
-        prototype: ObjectId,
-        module: bool,
-    ) -> ObjectId {
-        let parent = self.heap.object(prototype);
-        let shape = parent.shape;
-        let slots = parent.slots;
-        let this = parent.enclosing_this;
-        let owner = parent.enclosing_owner;
-        let len = self.heap.shapes.get(shape).len();
-        let slots = self.heap.inherit_slots(slots, len);
-        self.heap.add_object(Object {
-            class,
-            parent: Some(prototype),
-            enclosing_this: this,
-            enclosing_owner: owner,
-            shape,
-            slots,
-            items: None,
-            check: None,
-            env: None,
-            body: None,
-            role: if module { Role::Module } else { Role::Plain },
-            forced: false,
-        })
     }
 
     /// The name of a class as messages show it.
