@@ -199,7 +199,7 @@ impl<'ir> Vm<'ir> {
         let lowered = self.store.method_code(method);
         let code = &lowered.code;
         self.fill_frame(base, code.frame_size);
-        let frame = Frame { this, owner, env, base, key: Value::NULL, member: None, alias: None };
+        let frame = Frame::new(this, owner, env, base);
         let leave = |vm: &Self, error: Failure| error.leave(|| vm.method_name(method));
         if !mutant!(ArgumentsUnchecked) {
             self.check_arguments(&lowered.params, code, &frame).map_err(|error| leave(self, error))?;
@@ -317,7 +317,7 @@ impl<'ir> Vm<'ir> {
             self.enter()?;
             let base = self.stack.len();
             self.stack.extend(args.iter().copied());
-            let frame = Frame { this, owner, env, base, key: Value::NULL, member: None, alias };
+            let frame = Frame { alias, ..Frame::new(this, owner, env, base) };
             let result = self.eval(code, code.root, &frame);
             self.stack.truncate(base);
             self.leave();
@@ -375,7 +375,7 @@ impl<'ir> Vm<'ir> {
                 if let Some(locals) = locals {
                     self.stack.extend_from_slice(self.heap.env_values(locals));
                 }
-                let frame = Frame { this, owner, env, base, key: Value::NULL, member: None, alias: None };
+                let frame = Frame::new(this, owner, env, base);
                 let wanted = self.store.body(body).params.len();
                 let has_params = wanted > 0;
                 if has_params && wanted != args.len() {
@@ -435,7 +435,7 @@ impl<'ir> Vm<'ir> {
             self.stack.push(arg);
         }
         self.fill_frame(base, code.frame_size);
-        let frame = Frame { this, owner, env, base, key: Value::NULL, member: None, alias };
+        let frame = Frame { alias, ..Frame::new(this, owner, env, base) };
         let result =
             self.check_arguments(params, code, &frame).and_then(|()| self.eval(code, code.root, &frame));
         self.stack.truncate(base);

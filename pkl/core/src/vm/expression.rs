@@ -32,15 +32,7 @@ impl<'ir> Vm<'ir> {
     ) -> Result<Value> {
         let owner = self.module(module).definer.unwrap_or(object);
         let base = self.push_frame(code.frame_size);
-        let frame = Frame {
-            this: Value::Object(object),
-            owner,
-            env: None,
-            base,
-            key: Value::NULL,
-            member: None,
-            alias: None,
-        };
+        let frame = Frame::new(Value::Object(object), owner, None, base);
         let result = self.eval(code, code.root, &frame);
         self.stack.truncate(base);
         result

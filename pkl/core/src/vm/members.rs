@@ -331,15 +331,7 @@ impl<'ir> Vm<'ir> {
         // A new object can take the item type itself, and needs no view.
         let fresh = self.makes_object(slot.member);
         let base = self.push_frame(code.frame_size);
-        let frame = Frame {
-            this: Value::Object(object),
-            owner,
-            env,
-            base,
-            key: Value::NULL,
-            member: None,
-            alias: None,
-        };
+        let frame = Frame::new(Value::Object(object), owner, env, base);
         let result = self.check_value(value, code, ty, &frame, fresh);
         self.stack.truncate(base);
         result.map_err(|error| {

@@ -79,6 +79,14 @@ pub(crate) struct Frame<'ir> {
     pub(crate) alias: Option<types::AppliedId>,
 }
 
+impl Frame<'_> {
+    /// A frame for code that belongs to no member and no alias.
+    #[inline(always)]
+    fn new(this: Value, owner: ObjectId, env: Option<EnvId>, base: usize) -> Self {
+        Self { this, owner, env, base, key: Value::NULL, member: None, alias: None }
+    }
+}
+
 /// The result that an evaluation has cached for one place in a program.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Memo {

@@ -155,15 +155,7 @@ impl<'ir> Vm<'ir> {
         let object = self.module_object(self.module_of(code.module))?;
         let owner = class.map_or(object, |class| self.class_definer(class));
         let base = self.push_frame(code.frame_size);
-        let frame = Frame {
-            this: Value::Object(object),
-            owner,
-            env: None,
-            base,
-            key: Value::NULL,
-            member: None,
-            alias: None,
-        };
+        let frame = Frame::new(Value::Object(object), owner, None, base);
         let referent = self.referent(code, ty, &frame, &mut false);
         self.stack.truncate(base);
         referent

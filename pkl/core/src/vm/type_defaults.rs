@@ -248,7 +248,7 @@ impl<'ir> Vm<'ir> {
     ) -> Result<Option<Value>> {
         let Some(code) = self.store.member_type(typed) else { return Ok(None) };
         let base = self.push_frame(code.frame_size);
-        let frame = Frame { this, owner, env, base, key: Value::NULL, member: None, alias: None };
+        let frame = Frame::new(this, owner, env, base);
         let ty = code.ty.expect("the code of a type has a type");
         let result = self.default_of_type(code, ty, &frame);
         self.stack.truncate(base);

@@ -60,15 +60,7 @@ impl<'ir> Vm<'ir> {
             self.stack.extend_from_slice(self.heap.env_values(locals));
         }
         self.stack.resize(base + kept.code.frame_size as usize, Value::NULL);
-        let frame = Frame {
-            this: kept.this,
-            owner: kept.owner,
-            env: kept.env,
-            base,
-            key: Value::NULL,
-            member: None,
-            alias: kept.alias,
-        };
+        let frame = Frame { alias: kept.alias, ..Frame::new(kept.this, kept.owner, kept.env, base) };
         (kept, frame)
     }
 

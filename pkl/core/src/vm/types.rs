@@ -334,15 +334,7 @@ impl<'ir> Vm<'ir> {
             Some(id)
         };
         let base = self.push_frame(target.frame_size);
-        let inner = Frame {
-            this: Value::Object(object),
-            owner,
-            env: None,
-            base,
-            key: Value::NULL,
-            member: None,
-            alias: applied,
-        };
+        let inner = Frame { alias: applied, ..Frame::new(Value::Object(object), owner, None, base) };
         Ok((target, inner))
     }
 
