@@ -66,10 +66,7 @@ impl Converters {
                     let pattern = PathPattern::parse(vm.heap.text(id))?;
                     converters.by_path.push((pattern, function));
                 }
-                other => {
-                    let class = vm.known(Known::String)?;
-                    return Err(vm.mismatch(class, other)?);
-                }
+                other => return Err(vm.not_of_class(Known::String, other)?),
             }
         }
         Ok(Some(converters))

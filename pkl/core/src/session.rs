@@ -204,7 +204,7 @@ impl<'s, 'ir, E: From<DetailedError>> Session<'s, 'ir, E> {
         self.attempt(|vm| {
             let output = vm.output_of(module)?;
             let text = vm.read_property(output, vm.words.text)?;
-            vm.host_text(text)
+            vm.expect_text(text)
         })
     }
 
@@ -240,7 +240,7 @@ impl<'s, 'ir, E: From<DetailedError>> Session<'s, 'ir, E> {
             let Value::Object(files) = files else { return Ok(Vec::new()) };
             let mut rendered = Vec::new();
             for (path, file) in vm.entries(files)? {
-                let path = vm.host_text(path)?;
+                let path = vm.expect_text(path)?;
                 let bytes = vm.output_bytes(file)?;
                 rendered.push((path, bytes));
             }
@@ -271,23 +271,12 @@ impl Vm<'_> {
         let bytes = self.read_property(output, self.words.bytes)?;
         let bytes = match bytes {
             Value::Bytes(id) => self.heap.bytes_of(id).to_vec(),
-            other => self.host_text(other)?.into_bytes(),
+            other => self.expect_text(other)?.into_bytes(),
         };
         if bytes.len() > self.limits().output {
             return Err(Raised::new(ErrorCode::LimitExceeded, "The output is too long."));
         }
         Ok(bytes)
-    }
-
-    /// Copies a string out of the heap, and fails for any other value.
-    fn host_text(&mut self, value: Value) -> Result<String, Failure> {
-        match value {
-            Value::String(id) => Ok(self.heap.text(id).to_owned()),
-            other => {
-                let class = self.known(crate::vm::Known::String)?;
-                Err(self.mismatch(class, other)?)
-            }
-        }
     }
 
     /// The name of a class outside of the evaluation.

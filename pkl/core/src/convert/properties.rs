@@ -71,13 +71,8 @@ impl Vm<'_> {
                 transformer.map_or(Ok(annotation), |(_, mixin)| self.apply(*mixin, &[annotation]))?;
             let render = self.read_property(annotation, self.store.symbol("render"))?;
             let pair = Value::Pair(self.heap.add_pair(property));
-            property = match self.apply(render, &[pair, renderer])? {
-                Value::Pair(id) => *self.heap.pair(id),
-                other => {
-                    let class = self.known(Known::Pair)?;
-                    return Err(self.mismatch(class, other)?);
-                }
-            };
+            let converted = self.apply(render, &[pair, renderer])?;
+            property = self.expect_pair(converted)?;
             // The new name must be a string.
             let class = self.known(Known::String)?;
             self.check_class(property.0, class)?;

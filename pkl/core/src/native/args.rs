@@ -168,10 +168,7 @@ impl Vm<'_> {
         match self.apply_in_loop(function, args)? {
             Value::False => Ok(false),
             Value::True => Ok(true),
-            other => {
-                let class = self.known(crate::vm::Known::Boolean)?;
-                Err(self.mismatch(class, other)?)
-            }
+            other => Err(self.not_of_class(crate::vm::Known::Boolean, other)?),
         }
     }
 }

@@ -233,8 +233,7 @@ fn to_bytes(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
     let mut bytes = Vec::with_capacity(items.len());
     for item in items {
         let Value::Int(number) = item else {
-            let class = vm.known(Known::Int)?;
-            return Err(vm.mismatch(class, item)?);
+            return Err(vm.not_of_class(Known::Int, item)?);
         };
         bytes.push(u8::try_from(number).map_err(|_| not_a_byte(&number))?);
     }

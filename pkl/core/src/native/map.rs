@@ -2,7 +2,6 @@
 //! A function listed in a table implements that Pkl member, given the receiver `this` and type-checked arguments.
 //! `tick` enforces the time and memory limits in loops.
 
-use super::collection::transform::expect_pair;
 use super::{Table, args, typed};
 use crate::error::Result;
 use crate::heap::Heap;
@@ -121,7 +120,7 @@ fn map(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
     for (key, value) in pairs(vm, this) {
         vm.tick()?;
         let result = vm.apply(args[0], &[key, value])?;
-        mapped.push(expect_pair(vm, result)?);
+        mapped.push(vm.expect_pair(result)?);
     }
     vm.make_map(&mapped)
 }
@@ -149,8 +148,7 @@ fn flat_map(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
         vm.tick()?;
         let result = vm.apply(args[0], &[key, value])?;
         if !matches!(result, Value::Map(_)) {
-            let class = vm.known(Known::Map)?;
-            return Err(vm.mismatch(class, result)?);
+            return Err(vm.not_of_class(Known::Map, result)?);
         }
         joined.extend(pairs(vm, result));
         vm.check_count(joined.len())?;

@@ -10,7 +10,7 @@ use super::regex::{limit_exceeded, regex_match};
 use super::{Table, args};
 use crate::error::{ErrorCode, Failure, Raised, Result};
 use crate::value::Value;
-use crate::vm::{Known, Vm};
+use crate::vm::Vm;
 
 pub(super) static METHODS: Table = &[
     ("pkl.base#String.contains", contains),
@@ -144,13 +144,8 @@ fn replace_mapped(vm: &mut Vm<'_>, this: Value, args: &[Value], which: Which) ->
     for found in found(vm, this, args[0], which)? {
         vm.tick()?;
         let argument = regex_match(vm, &text, &found.groups)?;
-        let piece = match vm.apply(args[1], &[argument])? {
-            Value::String(id) => vm.heap.text(id).to_owned(),
-            other => {
-                let class = vm.known(Known::String)?;
-                return Err(vm.mismatch(class, other)?);
-            }
-        };
+        let piece = vm.apply(args[1], &[argument])?;
+        let piece = vm.expect_text(piece)?;
         // For a single replacement the official evaluator escapes `\` and `$`, and the escapes reach the result.
         let piece = if which == Which::All { piece } else { piece.replace('\\', "\\\\").replace('$', "\\$") };
         pieces.push((found, piece));

@@ -300,8 +300,7 @@ impl<'ir> Vm<'ir> {
     #[inline(always)]
     pub(crate) fn apply_in_loop(&mut self, function: Value, args: &[Value]) -> Result<Value> {
         let Value::Function(id) = function else {
-            let class = self.known(Known::Function)?;
-            return Err(self.mismatch(class, function)?);
+            return Err(self.not_of_class(Known::Function, function)?);
         };
         self.apply_function(id, args)
     }

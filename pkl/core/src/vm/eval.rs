@@ -303,8 +303,7 @@ impl<'ir> Vm<'ir> {
             Value::False => Ok(false),
             Value::True => Ok(true),
             other => {
-                let class = self.known(Known::Boolean)?;
-                Err(self.mismatch(class, other)?.locate(code.module, code.spans[ix as usize]))
+                Err(self.not_of_class(Known::Boolean, other)?.locate(code.module, code.spans[ix as usize]))
             }
         }
     }

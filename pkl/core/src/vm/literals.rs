@@ -122,10 +122,7 @@ impl<'ir> Vm<'ir> {
                                 super::not_a_byte(&shown).locate(code.module, code.spans[*arg as usize])
                             );
                         }
-                        other => {
-                            let class = self.known(Known::Int)?;
-                            return Err(self.mismatch(class, other)?);
-                        }
+                        other => return Err(self.not_of_class(Known::Int, other)?),
                     }
                 }
                 Ok(Value::Bytes(self.heap.add_bytes(bytes.into())))

@@ -515,6 +515,29 @@ impl<'ir> Vm<'ir> {
         Ok(Raised::new(ErrorCode::TypeMismatch, message))
     }
 
+    /// The error for a value that is not an instance of a class of the base module.
+    #[cold]
+    pub(crate) fn not_of_class(&mut self, expected: Known, value: Value) -> Result<Failure> {
+        let class = self.known(expected)?;
+        self.mismatch(class, value)
+    }
+
+    /// Copies a string out of the heap, and fails for any other value.
+    pub(crate) fn expect_text(&mut self, value: Value) -> Result<String> {
+        match value {
+            Value::String(id) => Ok(self.heap.text(id).to_owned()),
+            other => Err(self.not_of_class(Known::String, other)?),
+        }
+    }
+
+    /// The parts of a `Pair`, or a type error for any other value.
+    pub(crate) fn expect_pair(&mut self, value: Value) -> Result<(Value, Value)> {
+        match value {
+            Value::Pair(id) => Ok(*self.heap.pair(id)),
+            other => Err(self.not_of_class(Known::Pair, other)?),
+        }
+    }
+
     /// The error for a value that does not have the type that is written as `expected`.
     pub(crate) fn mismatch_text(&mut self, expected: &str, value: Value) -> Result<Failure> {
         if value.is_null() {

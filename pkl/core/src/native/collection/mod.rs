@@ -110,9 +110,6 @@ pub(super) fn position_or_none(index: i64, low: usize, high: usize) -> Option<us
 fn expect_collection(vm: &mut Vm<'_>, value: Value) -> Result<Vec<Value>> {
     match vm.collection_items(value) {
         Some(items) => Ok(items),
-        None => {
-            let class = vm.known(Known::Collection)?;
-            Err(vm.mismatch(class, value)?)
-        }
+        None => Err(vm.not_of_class(Known::Collection, value)?),
     }
 }

@@ -210,14 +210,3 @@ fn group_by(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
     }
     vm.make_map(&pairs)
 }
-
-/// The parts of a `Pair`, or a type error for any other value.
-pub(in super::super) fn expect_pair(vm: &mut Vm<'_>, value: Value) -> Result<(Value, Value)> {
-    match value {
-        Value::Pair(id) => Ok(*vm.heap.pair(id)),
-        other => {
-            let class = vm.known(Known::Pair)?;
-            Err(vm.mismatch(class, other)?)
-        }
-    }
-}
