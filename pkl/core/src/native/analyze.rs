@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use super::{Table, args};
 use crate::error::{ErrorCode, Raised, Result};
 use crate::ir::ModuleIr;
-use crate::value::{ClassId, Value};
+use crate::value::Value;
 use crate::vm::Vm;
 
 pub(super) static METHODS: Table = &[("pkl.analyze#importGraph", import_graph)];
@@ -81,7 +81,7 @@ fn import_graph(vm: &mut Vm<'_>, _: Value, args: &[Value]) -> Result<Value> {
         roots.push(uri);
     }
     let graph = graph(vm, roots)?;
-    let import = class_named(vm, "Import")?;
+    let import = vm.library_class("pkl:analyze", "Import")?;
     let uri_name = vm.store.symbol("uri");
     let mut imports = Vec::new();
     let mut resolved = Vec::new();
@@ -97,18 +97,6 @@ fn import_graph(vm: &mut Vm<'_>, _: Value, args: &[Value]) -> Result<Value> {
         imports.push((key, vm.make_set(&mirrors)?));
         resolved.push((key, file.map_or(key, |file| vm.heap.string(file))));
     }
-    let fields = [
-        (vm.store.symbol("imports"), vm.make_map(&imports)?),
-        (vm.store.symbol("resolvedImports"), vm.make_map(&resolved)?),
-    ];
-    let class = class_named(vm, "ImportGraph")?;
-    Ok(vm.make_typed(class, &fields))
-}
-
-/// A class of `pkl:analyze`.
-fn class_named(vm: &mut Vm<'_>, name: &str) -> Result<ClassId> {
-    let module = vm.load_module("pkl:analyze")?;
-    let symbol = vm.store.symbol(name);
-    let class = vm.declared_class(module, symbol)?;
-    Ok(class.unwrap_or_else(|| panic!("`pkl:analyze` declares {name}")))
+    let fields = [("imports", vm.make_map(&imports)?), ("resolvedImports", vm.make_map(&resolved)?)];
+    vm.make_library_object("pkl:analyze", "ImportGraph", &fields)
 }

@@ -8,7 +8,7 @@ use crate::error::{ErrorCode, Raised, Result};
 use crate::heap::PropertyKey;
 use crate::ir::{Code, Expr, ExprIx, MemberSource, UnaryOp};
 use crate::value::Value;
-use crate::vm::{Resolved, Vm};
+use crate::vm::Vm;
 
 pub(super) static METHODS: Table = &[
     ("pkl.Benchmark#Microbenchmark.run", run_microbenchmark),
@@ -158,19 +158,11 @@ fn benchmark_result(
         }
         None => Value::NULL,
     };
-    let mut properties = vec![
-        (vm.store.symbol("iterations"), Value::Int(count)),
-        (vm.store.symbol("repetitions"), Value::Int(i64::from(repetitions))),
-        (vm.store.symbol("samples"), samples),
+    let mut fields = vec![
+        ("iterations", Value::Int(count)),
+        ("repetitions", Value::Int(i64::from(repetitions))),
+        ("samples", samples),
     ];
-    for (name, value) in statistics {
-        let value = duration(vm, value);
-        properties.push((vm.store.symbol(name), value));
-    }
-    let module = vm.load_module("pkl:Benchmark")?;
-    let name = vm.store.symbol("BenchmarkResult");
-    match vm.find_own_type(module, name)? {
-        Some(Resolved::Class(class)) => Ok(vm.make_typed(class, &properties)),
-        _ => panic!("pkl:Benchmark declares BenchmarkResult"),
-    }
+    fields.extend(statistics.map(|(name, value)| (name, duration(vm, value))));
+    vm.make_library_object("pkl:Benchmark", "BenchmarkResult", &fields)
 }

@@ -46,29 +46,21 @@ fn architecture() -> &'static str {
     }
 }
 
-/// Creates an instance of a library module's class, with these properties.
-fn make(vm: &mut Vm<'_>, module: &str, class: &str, fields: &[(&str, Value)]) -> Result<Value> {
-    let id = vm.load_module(module)?;
-    let name = vm.store.symbol(class);
-    let declared = vm.declared_class(id, name)?;
-    let declared = declared.unwrap_or_else(|| panic!("`{module}` declares {class}"));
-    let fields: Vec<_> = fields.iter().map(|(name, value)| (vm.store.symbol(name), *value)).collect();
-    Ok(vm.make_typed(declared, &fields))
-}
-
 fn current_platform(vm: &mut Vm<'_>, _: Value, _: &[Value]) -> Result<Value> {
     const MODULE: &str = "pkl:platform";
     let version = vm.heap.string(LANGUAGE_VERSION);
-    let language = make(vm, MODULE, "Language", &[("version", version)])?;
+    let language = vm.make_library_object(MODULE, "Language", &[("version", version)])?;
     let name = vm.heap.string(IMPLEMENTATION.0);
     let version = vm.heap.string(IMPLEMENTATION.1);
-    let runtime = make(vm, MODULE, "Runtime", &[("name", name), ("version", version)])?;
-    let machine = make(vm, MODULE, "VirtualMachine", &[("name", name), ("version", version)])?;
+    let runtime = vm.make_library_object(MODULE, "Runtime", &[("name", name), ("version", version)])?;
+    let machine =
+        vm.make_library_object(MODULE, "VirtualMachine", &[("name", name), ("version", version)])?;
     let name = vm.heap.string(operating_system());
     let version = vm.heap.string(operating_system_version());
-    let system = make(vm, MODULE, "OperatingSystem", &[("name", name), ("version", version)])?;
+    let system =
+        vm.make_library_object(MODULE, "OperatingSystem", &[("name", name), ("version", version)])?;
     let architecture = vm.heap.string(architecture());
-    let processor = make(vm, MODULE, "Processor", &[("architecture", architecture)])?;
+    let processor = vm.make_library_object(MODULE, "Processor", &[("architecture", architecture)])?;
     let fields = [
         ("language", language),
         ("runtime", runtime),
@@ -76,27 +68,27 @@ fn current_platform(vm: &mut Vm<'_>, _: Value, _: &[Value]) -> Result<Value> {
         ("operatingSystem", system),
         ("processor", processor),
     ];
-    make(vm, MODULE, "Platform", &fields)
+    vm.make_library_object(MODULE, "Platform", &fields)
 }
 
 fn current_release(vm: &mut Vm<'_>, _: Value, _: &[Value]) -> Result<Value> {
     const MODULE: &str = "pkl:release";
     let parts = LANGUAGE_VERSION.split('.').map(|part| Value::Int(part.parse().unwrap_or_default()));
     let numbers: Vec<_> = ["major", "minor", "patch"].into_iter().zip(parts).collect();
-    let version = make(vm, "pkl:semver", "Version", &numbers)?;
+    let version = vm.make_library_object("pkl:semver", "Version", &numbers)?;
     let (name, own_version) = IMPLEMENTATION;
     let info = format!("Pkl {LANGUAGE_VERSION} ({}, {name} {own_version})", operating_system());
     let info = vm.heap.string(info);
     let commit = vm.heap.string(option_env!("PKL_CORE_COMMIT").unwrap_or(LANGUAGE_COMMIT));
     let homepage = vm.heap.string("https://github.com/apple/pkl/");
-    let source_code = make(vm, MODULE, "SourceCode", &[("homepage", homepage)])?;
+    let source_code = vm.make_library_object(MODULE, "SourceCode", &[("homepage", homepage)])?;
     let homepage = vm.heap.string(format!("https://pkl-lang.org/main/{LANGUAGE_VERSION}/"));
-    let documentation = make(vm, MODULE, "Documentation", &[("homepage", homepage)])?;
+    let documentation = vm.make_library_object(MODULE, "Documentation", &[("homepage", homepage)])?;
     let mut names: Vec<&str> = crate::stdlib::names().collect();
     names.sort_by_key(|name| name.to_lowercase());
     let uris: Vec<Value> = names.into_iter().map(|name| vm.heap.string(format!("pkl:{name}"))).collect();
     let modules = vm.make_set(&uris)?;
-    let library = make(vm, MODULE, "StandardLibrary", &[("modules", modules)])?;
+    let library = vm.make_library_object(MODULE, "StandardLibrary", &[("modules", modules)])?;
     let fields = [
         ("version", version),
         ("versionInfo", info),
@@ -105,5 +97,5 @@ fn current_release(vm: &mut Vm<'_>, _: Value, _: &[Value]) -> Result<Value> {
         ("documentation", documentation),
         ("standardLibrary", library),
     ];
-    make(vm, MODULE, "Release", &fields)
+    vm.make_library_object(MODULE, "Release", &fields)
 }

@@ -151,6 +151,31 @@ impl<'ir> Vm<'ir> {
         Value::Object(object)
     }
 
+    /// Like [`make_typed`](Self::make_typed), with the names as text.
+    pub(crate) fn make_with_fields(&mut self, class: ClassId, fields: &[(&str, Value)]) -> Value {
+        let properties: Vec<_> =
+            fields.iter().map(|(name, value)| (self.store.symbol(name), *value)).collect();
+        self.make_typed(class, &properties)
+    }
+
+    /// A class that a module of the library declares.
+    pub(crate) fn library_class(&mut self, module: &str, name: &str) -> Result<ClassId> {
+        let id = self.load_module(module)?;
+        let class = self.declared_class(id, self.store.symbol(name))?;
+        Ok(class.unwrap_or_else(|| panic!("`{module}` declares {name}")))
+    }
+
+    /// Creates an instance of a class that a module of the library declares, with these properties.
+    pub(crate) fn make_library_object(
+        &mut self,
+        module: &str,
+        class: &str,
+        fields: &[(&str, Value)],
+    ) -> Result<Value> {
+        let class = self.library_class(module, class)?;
+        Ok(self.make_with_fields(class, fields))
+    }
+
     /// Sets properties of an object to these values, and adds those that it lacks.
     pub(crate) fn give_properties(&mut self, object: ObjectId, properties: &[(pkl_parser::Symbol, Value)]) {
         let shape = self.heap.object(object).shape;

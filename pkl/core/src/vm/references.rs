@@ -52,13 +52,6 @@ impl<'ir> Vm<'ir> {
         self.class(class).full_name.is("pkl.ref", "Reference")
     }
 
-    /// A class that a module of the library declares.
-    pub(crate) fn library_class(&mut self, module: &str, name: &str) -> Result<ClassId> {
-        let id = self.load_module(module)?;
-        let class = self.declared_class(id, self.store.symbol(name))?;
-        Ok(class.unwrap_or_else(|| panic!("`{module}` declares {name}")))
-    }
-
     /// Creates a reference to a value of type `referent`. `parts` are its domain, data and path.
     fn make_reference(&mut self, parts: [Value; 3], referent: Referent) -> Result<Value> {
         let class = self.library_class(MODULE, "Reference")?;

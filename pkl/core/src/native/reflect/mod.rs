@@ -101,10 +101,7 @@ fn class_named(vm: &mut Vm<'_>, name: &'static str) -> Result<ClassId> {
     if let Some(&known) = vm.mirrors.classes.get(name) {
         return Ok(known);
     }
-    let module = vm.load_module("pkl:reflect")?;
-    let symbol = vm.store.symbol(name);
-    let class = vm.declared_class(module, symbol)?;
-    let class = class.unwrap_or_else(|| panic!("`pkl:reflect` declares {name}"));
+    let class = vm.library_class("pkl:reflect", name)?;
     vm.mirrors.classes.insert(name, class);
     Ok(class)
 }

@@ -27,8 +27,7 @@ pub(super) enum Context {
 /// Creates an instance of a class of `pkl:reflect`, with these properties.
 fn make(vm: &mut Vm<'_>, class: &'static str, fields: &[(&str, Value)]) -> Result<Value> {
     let class = class_named(vm, class)?;
-    let fields: Vec<_> = fields.iter().map(|(name, value)| (vm.store.symbol(name), *value)).collect();
-    Ok(vm.make_typed(class, &fields))
+    Ok(vm.make_with_fields(class, fields))
 }
 
 /// The only object of a class of types.
