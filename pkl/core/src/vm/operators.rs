@@ -1,12 +1,14 @@
 //! Applies unary and binary operators to evaluated operands, and looks up and adds the keys of sets and maps.
 
 use pkl_data::number::Number;
+use pkl_data::units::{Amount, Unit};
 use std::cmp::Ordering;
 use std::sync::Arc;
 
 use super::Vm;
 use crate::detail::Detail;
 use crate::error::{ErrorCode, Failure, Raised, Result};
+use crate::heap::Heap;
 use crate::ir::{BinaryOp, UnaryOp};
 use crate::mutants::mutant;
 use crate::value::Value;
@@ -142,68 +144,42 @@ impl Vm<'_> {
                     self.check_room(self.heap.text(a).len() + self.heap.text(b).len())?;
                     Some(Value::String(self.heap.concat(a, b)))
                 }
-                _ => comparison(op, Some(compare_utf16(self.heap.text(a), self.heap.text(b)))),
+                _ => comparison(op, pkl_data::text::compare(self.heap.text(a), self.heap.text(b))),
             },
             (Value::Duration(a), Value::Duration(b)) => {
-                let a = *self.heap.duration(a);
-                let b = *self.heap.duration(b);
-                match op {
-                    BinaryOp::Add => Some(Value::Duration(self.heap.add_duration(a.plus(b)))),
-                    BinaryOp::Subtract => Some(Value::Duration(self.heap.add_duration(a.minus(b)))),
-                    BinaryOp::Divide => Some(Value::Float(a.ratio(b))),
-                    BinaryOp::IntDivide => Some(truncate_to_int(a.ratio(b))?),
-                    _ => comparison(op, Some(a.compare(b))),
-                }
+                let add = |heap: &mut Heap<'_>, result| Value::Duration(heap.add_duration(result));
+                self.operate_amounts(op, *self.heap.duration(a), *self.heap.duration(b), add)?
             }
             (Value::DataSize(a), Value::DataSize(b)) => {
-                let a = *self.heap.data_size(a);
-                let b = *self.heap.data_size(b);
-                match op {
-                    BinaryOp::Add => Some(Value::DataSize(self.heap.add_data_size(a.plus(b)))),
-                    BinaryOp::Subtract => Some(Value::DataSize(self.heap.add_data_size(a.minus(b)))),
-                    BinaryOp::Divide => Some(Value::Float(a.ratio(b))),
-                    BinaryOp::IntDivide => Some(truncate_to_int(a.ratio(b))?),
-                    _ => comparison(op, Some(a.compare(b))),
-                }
+                let add = |heap: &mut Heap<'_>, result| Value::DataSize(heap.add_data_size(result));
+                self.operate_amounts(op, *self.heap.data_size(a), *self.heap.data_size(b), add)?
             }
-            (Value::Duration(a), _) => {
-                let Some(b) = number(right) else { return Ok(None) };
-                let a = *self.heap.duration(a);
-                let result = match op {
-                    BinaryOp::Multiply => a.times(b),
-                    BinaryOp::Divide => a.divided_by(b),
-                    BinaryOp::IntDivide => whole(a.divided_by(b)),
-                    BinaryOp::Remainder => a.remainder(b),
-                    BinaryOp::Power => a.power(b),
-                    _ => return Ok(None),
-                };
-                Some(Value::Duration(self.heap.add_duration(result)))
-            }
-            (Value::DataSize(a), _) => {
-                let Some(b) = number(right) else { return Ok(None) };
-                let a = *self.heap.data_size(a);
-                let result = match op {
-                    BinaryOp::Multiply => a.times(b),
-                    BinaryOp::Divide => a.divided_by(b),
-                    BinaryOp::IntDivide => whole(a.divided_by(b)),
-                    BinaryOp::Remainder => a.remainder(b),
-                    BinaryOp::Power => a.power(b),
-                    _ => return Ok(None),
-                };
-                Some(Value::DataSize(self.heap.add_data_size(result)))
-            }
-            (_, Value::Duration(b)) if op == BinaryOp::Multiply => {
-                let Some(a) = number(left) else { return Ok(None) };
-                let product = self.heap.duration(b).times(a);
-                Some(Value::Duration(self.heap.add_duration(product)))
-            }
-            (_, Value::DataSize(b)) if op == BinaryOp::Multiply => {
-                let Some(a) = number(left) else { return Ok(None) };
-                let product = self.heap.data_size(b).times(a);
-                Some(Value::DataSize(self.heap.add_data_size(product)))
+            (Value::Duration(a), _) => scaled(op, *self.heap.duration(a), right)
+                .map(|result| Value::Duration(self.heap.add_duration(result))),
+            (Value::DataSize(a), _) => scaled(op, *self.heap.data_size(a), right)
+                .map(|result| Value::DataSize(self.heap.add_data_size(result))),
+            (_, Value::Duration(_) | Value::DataSize(_)) if op == BinaryOp::Multiply => {
+                self.operate_others(op, right, left)?
             }
             _ if op == BinaryOp::Add => self.add_collections(left, right)?,
             _ => None,
+        })
+    }
+
+    /// Applies an operator to two durations or two data sizes. `add` puts a resulting amount on the heap.
+    fn operate_amounts<U: Unit>(
+        &mut self,
+        op: BinaryOp,
+        a: Amount<U>,
+        b: Amount<U>,
+        add: impl FnOnce(&mut Heap<'_>, Amount<U>) -> Value,
+    ) -> Result<Option<Value>> {
+        Ok(match op {
+            BinaryOp::Add => Some(add(&mut self.heap, a.plus(b))),
+            BinaryOp::Subtract => Some(add(&mut self.heap, a.minus(b))),
+            BinaryOp::Divide => Some(Value::Float(a.ratio(b))),
+            BinaryOp::IntDivide => Some(truncate_to_int(a.ratio(b))?),
+            _ => comparison(op, a.compare(b)),
         })
     }
 
@@ -351,14 +327,22 @@ fn wrong_operands(message: String, operator: &str, operands: Vec<Arc<str>>) -> F
         .with_detail(Detail::WrongOperands { operator: operator.into(), operands })
 }
 
-/// Drops the fraction of a duration or data size, keeping its unit.
-fn whole<U: pkl_data::units::Unit>(amount: pkl_data::units::Amount<U>) -> pkl_data::units::Amount<U> {
-    pkl_data::units::Amount { value: amount.value.trunc(), unit: amount.unit }
+/// Applies an operator to a duration or data size and a number; `None` if it is not defined for them.
+fn scaled<U: Unit>(op: BinaryOp, amount: Amount<U>, by: Value) -> Option<Amount<U>> {
+    let by = number(by)?;
+    Some(match op {
+        BinaryOp::Multiply => amount.times(by),
+        BinaryOp::Divide => amount.divided_by(by),
+        BinaryOp::IntDivide => Amount { value: amount.divided_by(by).value.trunc(), ..amount },
+        BinaryOp::Remainder => amount.remainder(by),
+        BinaryOp::Power => amount.power(by),
+        _ => return None,
+    })
 }
 
 /// The result of `<`, `>`, `<=` or `>=` for an ordering; `None` for any other operator.
-fn comparison(op: BinaryOp, ordering: Option<Ordering>) -> Option<Value> {
-    let holds = |wanted: fn(Ordering) -> bool| Some(Value::boolean(ordering.is_some_and(wanted)));
+fn comparison(op: BinaryOp, ordering: Ordering) -> Option<Value> {
+    let holds = |wanted: fn(Ordering) -> bool| Some(Value::boolean(wanted(ordering)));
     match op {
         BinaryOp::Less => holds(Ordering::is_lt),
         BinaryOp::Greater => holds(Ordering::is_gt),
@@ -366,9 +350,4 @@ fn comparison(op: BinaryOp, ordering: Option<Ordering>) -> Option<Value> {
         BinaryOp::GreaterOrEqual => holds(Ordering::is_ge),
         _ => None,
     }
-}
-
-/// The order of strings: by UTF-16 unit.
-pub(crate) fn compare_utf16(left: &str, right: &str) -> Ordering {
-    left.encode_utf16().cmp(right.encode_utf16())
 }
