@@ -169,9 +169,9 @@ impl<'ir> Vm<'ir> {
             body = self.store.unapplied_body(lazy);
         }
         if body.params.len() != args.len() {
-            let message =
-                format!("Expected {} function arguments but got {}.", body.params.len(), args.len());
-            return Err(Raised::new(ErrorCode::WrongArgumentCount, message).locate(body.module, body.span));
+            return Err(
+                super::calls::wrong_count(body.params.len(), args.len()).locate(body.module, body.span)
+            );
         }
         if body.ops.is_empty() && body.members.is_empty() && self.stays_itself(parent)? {
             return Ok(parent);

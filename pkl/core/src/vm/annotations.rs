@@ -3,12 +3,11 @@
 use pkl_parser::ast::{self, Ast, ExprKind, ObjectMemberKind, PropertyValue, StringPartKind};
 use std::sync::Arc;
 
-use super::classes::MAX_ALIASES;
-use super::{Known, Resolved, Vm};
+use super::{Known, Vm};
 use crate::error::{ErrorCode, Failure, Raised, Result};
 use crate::heap::Few;
-use crate::ir::{Code, Scope};
-use crate::value::{ClassId, ModuleId, Value};
+use crate::ir::Scope;
+use crate::value::{ModuleId, Value};
 
 impl<'ir> Vm<'ir> {
     /// The objects that annotations stand for, made once per evaluation.
@@ -66,31 +65,15 @@ impl<'ir> Vm<'ir> {
     ) -> Result<Value> {
         let code = self.store.annotation_code(self.module(module).ir, annotation, scope);
         let located = |error: Failure| error.locate(code.module, annotation.span);
-        let class = self.annotation_class(code).map_err(located)?;
+        // The annotation's type is the first type in its code.
+        let resolved = self.resolve_type(code, 0).map_err(located)?;
+        let class = resolved.map_or(Ok(None), |named| self.class_behind(named)).map_err(located)?;
         let base = self.known(Known::Annotation)?;
         if !class.is_some_and(|class| self.is_subclass(class, base)) {
             return Err(located(Raised::new(ErrorCode::TypeMismatch, "Expected an annotation class.")));
         }
         let object = self.module_object(module)?;
         self.eval_in_module(code, module, object)
-    }
-
-    /// The class that an annotation names, directly or through aliases that add nothing to it.
-    fn annotation_class(&mut self, code: &'ir Code) -> Result<Option<ClassId>> {
-        // The annotation's type is the first type in its code.
-        let mut resolved = self.resolve_type(code, 0)?;
-        for _ in 0..MAX_ALIASES {
-            match resolved {
-                Some(Resolved::Class(class)) => return Ok(Some(class)),
-                Some(Resolved::Alias(alias)) => {
-                    let target = self.store.alias_type(self.heap.alias(alias).ir);
-                    resolved =
-                        self.resolve_type(target, target.ty.expect("the code of a type has a type"))?;
-                }
-                None => break,
-            }
-        }
-        Ok(None)
     }
 }
 

@@ -17,18 +17,9 @@ use crate::ir::{ClassIr, ClassMembers, Code, ImportIr, IrId, MemberSource, Modul
 use crate::value::{ClassId, ModuleId, ObjectId, TypeAliasId, Value};
 
 /// How many aliases may stand for one another.
-pub(super) const MAX_ALIASES: usize = 100;
+const MAX_ALIASES: usize = 100;
 
 const NOT_OPEN: &str = "By default, classes are closed for extension.\nTo make a class extensible, add an `open` modifier: `open class MyClass { ... }`";
-
-/// The module that a class belongs to, and how.
-#[derive(Clone, Copy)]
-pub(crate) enum Owner {
-    /// It is a module's own class.
-    Module(ModuleId),
-    /// It is declared in a module.
-    Declared(ModuleId),
-}
 
 /// The declaration that a type name refers to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -47,7 +38,7 @@ impl<'ir> Vm<'ir> {
             None => Some(self.known(Known::Typed)?),
             Some(ty) => Some(self.superclass(module, ty)?),
         };
-        self.make_class(Owner::Declared(module), ir, superclass, ClassKind::Declared)
+        self.make_class(module, ir, superclass, ClassKind::Declared)
     }
 
     /// Resolves the type after `extends`, and checks that the module may extend that class.
@@ -105,23 +96,22 @@ impl<'ir> Vm<'ir> {
     /// Makes a class and its prototype.
     pub(crate) fn make_class(
         &mut self,
-        owner: Owner,
+        module: ModuleId,
         ir: &'ir ClassIr,
         superclass: Option<ClassId>,
         kind: ClassKind,
     ) -> Result<ClassId> {
-        let (Owner::Module(module) | Owner::Declared(module)) = owner;
         let module_ir = self.module(module).ir;
         let members = self.store.class_members(module_ir, ir);
         // The enclosing object of a declared class is its module.
-        let (this, enclosing_owner) = match owner {
-            Owner::Module(_) => (Value::NULL, None),
-            Owner::Declared(_) => {
+        let (this, enclosing_owner) = match kind {
+            ClassKind::Module => (Value::NULL, None),
+            ClassKind::Declared => {
                 let object = self.module_object(module).ok();
                 (object.map_or(Value::NULL, Value::Object), self.module(module).definer)
             }
         };
-        let id = ClassId::at(self.class_count());
+        let id = ClassId::at(self.heap.class_count());
         // Start from the superclass's properties, methods and ancestors (`display`).
         let (shape, slots, parent, mut methods, mut display) = match superclass {
             None => (Self::EMPTY_SHAPE, 0, None, Rc::default(), Vec::new()),
@@ -216,10 +206,6 @@ impl<'ir> Vm<'ir> {
         Ok(())
     }
 
-    fn class_count(&self) -> usize {
-        self.heap.class_count()
-    }
-
     /// Adds a class's own properties to its prototype, whose slots are the newest of the arena.
     fn fill_prototype(&mut self, prototype: ObjectId, members: &'ir [crate::ir::Member]) {
         // External properties have no slot: a native computes them on each read.
@@ -288,8 +274,7 @@ impl<'ir> Vm<'ir> {
     }
 
     /// Follows aliases to the class that they stand for; `None` if they end at another kind of type or never end.
-    fn class_behind(&mut self, resolved: Resolved) -> Result<Option<ClassId>> {
-        let mut resolved = resolved;
+    pub(super) fn class_behind(&mut self, mut resolved: Resolved) -> Result<Option<ClassId>> {
         for _ in 0..MAX_ALIASES {
             let alias = match resolved {
                 Resolved::Class(class) => return Ok(Some(class)),

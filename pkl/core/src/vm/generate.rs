@@ -121,7 +121,7 @@ impl<'ir> Vm<'ir> {
                         if body.captures { self.outer_env(env, building) } else { building.frame.env };
                     let values = &self.stack[first..=base + value.slot as usize];
                     let iteration = self.heap.add_env(outer, values);
-                    self.run_iteration(building, ops, iteration)?;
+                    self.run_ops(building, ops, Some(iteration))?;
                 }
                 Ok(())
             }
@@ -138,10 +138,6 @@ impl<'ir> Vm<'ir> {
             current = self.heap.env_parent(id);
         }
         current
-    }
-
-    fn run_iteration(&mut self, building: &mut Building<'ir>, ops: &'ir [Op], env: EnvId) -> Result<()> {
-        self.run_ops(building, ops, Some(env))
     }
 
     /// Adds a property, and fails if the body has already defined it.

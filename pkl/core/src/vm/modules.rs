@@ -7,7 +7,6 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use super::Vm;
-use super::classes::Owner;
 use crate::detail::Detail;
 use crate::error::{ErrorCode, Raised, Result};
 use crate::heap::{Class, ClassKind, Object, PropertyKey, Role, Shapes, TypeAlias};
@@ -214,7 +213,7 @@ impl<'ir> Vm<'ir> {
             None if &*ir.uri == "pkl:base" => None,
             None => Some(self.known(super::Known::Module)?),
         };
-        let class = self.make_class(Owner::Module(id), &ir.class, superclass, ClassKind::Module)?;
+        let class = self.make_class(id, &ir.class, superclass, ClassKind::Module)?;
         let prototype = self.heap.class(class).prototype;
         let object = self.new_instance(class);
         self.heap.object_mut(object).role = Role::Module;

@@ -19,32 +19,32 @@ impl<'ir> Vm<'ir> {
     /// `import("uri")`, `import*("pattern")`
     pub(crate) fn import(&mut self, module: &'ir ModuleIr, uri: &str, glob: bool) -> Result<Value> {
         if glob {
-            return self.import_glob(module, uri);
+            return self.glob(format!("import {} {uri}", module.uri), self.store.module_at(), |vm| {
+                let found = vm.readers.glob_modules(&module.uri, uri, vm.deadline())?;
+                // Tell the prefetcher, which may parse these modules on another thread.
+                vm.ahead.found(&found);
+                Ok(found)
+            });
         }
         let absolute = self.resolve_uri(module, uri)?;
         let id = self.load_module(&absolute)?;
         self.module_object(id).map(Value::Object)
     }
 
-    /// Expands `import*` to a `Mapping` of modules, each of which is loaded when it is first read.
-    fn import_glob(&mut self, module: &'ir ModuleIr, pattern: &str) -> Result<Value> {
-        let key = format!("import {} {pattern}", module.uri);
-        if let Some(&known) = self.globs.get(&key) {
+    /// Expands a glob to a `Mapping`, once for each `cache_key`. `find` gives its (key, URI) matches, and `member` is the
+    /// definition that loads a URI on first use.
+    fn glob(
+        &mut self,
+        cache_key: String,
+        member: &'ir Member,
+        find: impl FnOnce(&mut Self) -> Result<Vec<(String, String)>>,
+    ) -> Result<Value> {
+        if let Some(&known) = self.globs.get(&cache_key) {
             return Ok(known);
         }
         self.refuse_in_probe()?;
-        let found = self.readers.glob_modules(&module.uri, pattern, self.deadline())?;
-        // Tell the prefetcher, which may parse these modules on another thread.
-        self.ahead.found(&found);
-        let member = self.store.module_at();
-        let value = self.lazy_mapping(found, member)?;
-        self.heap.pin();
-        self.globs.insert(key, value);
-        Ok(value)
-    }
+        let found = find(self)?;
 
-    /// A `Mapping` of a glob's (key, URI) matches. `member` is the definition that loads a URI on first use.
-    fn lazy_mapping(&mut self, found: Vec<(String, String)>, member: &'ir Member) -> Result<Value> {
         let class = self.known(Known::Mapping)?;
         let object = self.new_instance(class);
         let mut items = Items::default();
@@ -56,6 +56,8 @@ impl<'ir> Vm<'ir> {
             items.push_entry(hash, key, super::amend::slot(member, object, Some(env)));
         }
         self.set_items(object, items);
+        self.heap.pin();
+        self.globs.insert(cache_key, Value::Object(object));
         Ok(Value::Object(object))
     }
 
@@ -79,7 +81,8 @@ impl<'ir> Vm<'ir> {
         let text = self.heap.shared_text(id);
         let module = self.store.module(module);
         if kind == ReadKind::Glob {
-            return self.read_glob(module, &text);
+            let find = |vm: &mut Self| vm.readers.glob_resources(&module.uri, &text, vm.deadline());
+            return self.glob(format!("read {} {text}", module.uri), self.store.resource_at(), find);
         }
         let absolute = self.readers.resolve_resource(&module.uri, &text)?;
         match absolute.as_deref().map(|uri| self.read_absolute(uri)).transpose()?.flatten() {
@@ -124,20 +127,5 @@ impl<'ir> Vm<'ir> {
         let words = [self.words.uri, self.words.text, self.words.bytes];
         let properties: Vec<_> = words.into_iter().zip([uri, text, bytes]).collect();
         Ok(self.make_typed(class, &properties))
-    }
-
-    /// Expands `read*` to a `Mapping` of resources, each of which is read on first use.
-    fn read_glob(&mut self, module: &'ir ModuleIr, pattern: &str) -> Result<Value> {
-        let key = format!("read {} {pattern}", module.uri);
-        if let Some(&known) = self.globs.get(&key) {
-            return Ok(known);
-        }
-        self.refuse_in_probe()?;
-        let found = self.readers.glob_resources(&module.uri, pattern, self.deadline())?;
-        let member = self.store.resource_at();
-        let value = self.lazy_mapping(found, member)?;
-        self.heap.pin();
-        self.globs.insert(key, value);
-        Ok(value)
     }
 }

@@ -14,15 +14,11 @@ impl Vm<'_> {
                 let items = self.heap.list(id);
                 match usize::try_from(index).ok().and_then(|index| items.get(index)) {
                     Some(&item) => Ok(item),
-                    None => {
-                        let len = items.len();
-                        let shown = self.show_shallow(receiver)?;
-                        let error = out_of_range("Element", index, len);
-                        Err(Raised::new(
-                            ErrorCode::OutOfRange,
-                            format!("{}\nCollection: {shown}", error.message),
-                        ))
-                    }
+                    None => Err(self.not_in(
+                        receiver,
+                        "Collection",
+                        out_of_range("Element", index, items.len()),
+                    )?),
                 }
             }
             (Value::Map(id), key) => match self.map_get(id, key)? {
@@ -42,10 +38,8 @@ impl Vm<'_> {
                         self.check_subscript(receiver, result).map(|()| result)
                     }
                     None => {
-                        let len = text.chars().count();
-                        let shown = self.show_shallow(receiver)?;
-                        let error = out_of_range("Character", index, len);
-                        Err(Raised::new(ErrorCode::OutOfRange, format!("{}\nString: {shown}", error.message)))
+                        let error = out_of_range("Character", index, text.chars().count());
+                        Err(self.not_in(receiver, "String", error)?)
                     }
                 }
             }
@@ -55,10 +49,7 @@ impl Vm<'_> {
                     // A single byte is signed, as in the official evaluator.
                     Some(&byte) => Ok(Value::Int(i64::from(byte.cast_signed()))),
                     None => {
-                        let len = bytes.len();
-                        let shown = self.show_shallow(receiver)?;
-                        let error = out_of_range("Element", index, len);
-                        Err(Raised::new(ErrorCode::OutOfRange, format!("{}\nValue: {shown}", error.message)))
+                        Err(self.not_in(receiver, "Value", out_of_range("Element", index, bytes.len()))?)
                     }
                 }
             }
@@ -67,16 +58,20 @@ impl Vm<'_> {
         }
     }
 
+    /// Adds a line to the error for an index, which shows the receiver after `label`.
+    fn not_in(&mut self, receiver: Value, label: &str, mut error: Failure) -> Result<Failure> {
+        let shown = self.show_shallow(receiver)?;
+        error.message.extend(["\n", label, ": ", &shown]);
+        Ok(error)
+    }
+
     /// Reads an element or entry of an object. Of typed objects, only a `pkl:ref` reference supports this.
     fn subscript_object(&mut self, object: ObjectId, key: Value) -> Result<Value> {
         let class = self.heap.object(object).class;
         match (self.object_kind(class)?, key) {
             (ObjectKind::Listing, Value::Int(index)) => match self.item(object, key)? {
                 Some(value) => Ok(value),
-                None => {
-                    let len = self.element_count(object);
-                    Err(out_of_range("Element", index, len))
-                }
+                None => Err(out_of_range("Element", index, self.element_count(object))),
             },
             (ObjectKind::Typed | ObjectKind::Listing, _) => {
                 if self.is_reference(object)
@@ -102,19 +97,12 @@ impl Vm<'_> {
         self.heap.object(object).items.map_or(0, |items| self.heap.items(items).elements.len())
     }
 
-    /// The error for a missing key.
-    pub(crate) fn unknown_key(&mut self, key: Value) -> Result<Failure> {
-        let shown = self.show(key)?;
-        Ok(Raised::new(ErrorCode::UnknownKey, format!("Cannot find key `{shown}`.")))
-    }
-
     /// The error for a missing key, with a hint that lists the similar ones among `keys`.
     fn unknown_key_of(&mut self, keys: &[Value], key: Value) -> Result<Failure> {
-        let error = self.unknown_key(key)?;
-        Ok(match self.similar_keys(key, keys) {
-            Some(hint) => error.with_hint(hint),
-            None => error,
-        })
+        let shown = self.show(key)?;
+        let mut error = Raised::new(ErrorCode::UnknownKey, format!("Cannot find key `{shown}`."));
+        error.hint = self.similar_keys(key, keys);
+        Ok(error)
     }
 }
 

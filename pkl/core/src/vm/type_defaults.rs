@@ -6,7 +6,7 @@ use pkl_parser::ast::ModifierKind;
 use super::amend::ObjectKind;
 use super::{Frame, Known, MemberRef, Resolved, Vm};
 use crate::detail::Detail;
-use crate::error::{ErrorCode, Raised, Result};
+use crate::error::{ErrorCode, Failure, Raised, Result};
 use crate::heap::{Cache, ClassKind, Function, FunctionKind, PropertyKey};
 use crate::ir::{Code, Member, MemberSource, Ty, TyIx};
 use crate::value::{CheckId, ClassId, ObjectId, Value};
@@ -283,22 +283,14 @@ impl<'ir> Vm<'ir> {
         let member = frame.member.expect("only a member's own code refers to its default");
         // A local inherits nothing, so only its declared type can provide a parent.
         let Some(PropertyKey::Named(name)) = member.key else {
-            return match self.declared_default(frame) {
-                Err(error) if error.code == ErrorCode::UndefinedValue => Err(super::eval::unknown_parent()),
-                value => value,
-            };
+            return self.declared_default(frame).map_err(without_parent);
         };
         let owner = self.heap.object(frame.owner);
         // In a class body the parent comes from the property's type, or else from the superclass. In an object body it
         // comes from the receiver's class.
         let class = if owner.is_prototype() {
             if member.ty.is_some() {
-                return match self.declared_default(frame) {
-                    Err(error) if error.code == ErrorCode::UndefinedValue => {
-                        Err(super::eval::unknown_parent())
-                    }
-                    value => value,
-                };
+                return self.declared_default(frame).map_err(without_parent);
             }
             match self.heap.class(owner.class).superclass {
                 Some(superclass) => superclass,
@@ -309,10 +301,7 @@ impl<'ir> Vm<'ir> {
         };
         let prototype = self.class_definer(class);
         match self.heap.find_property(prototype, PropertyKey::Named(name)) {
-            Some(index) => match self.unchecked_default(prototype, name, index) {
-                Err(error) if error.code == ErrorCode::UndefinedValue => Err(super::eval::unknown_parent()),
-                value => value,
-            },
+            Some(index) => self.unchecked_default(prototype, name, index).map_err(without_parent),
             None => Ok(Value::Object(self.empty_dynamic()?)),
         }
     }
@@ -336,4 +325,9 @@ impl<'ir> Vm<'ir> {
         self.checks.parents.insert((prototype, name), value);
         Ok(value)
     }
+}
+
+/// A property without a value leaves `new { … }` nothing to amend. Other errors pass unchanged.
+fn without_parent(error: Failure) -> Failure {
+    if error.code == ErrorCode::UndefinedValue { super::eval::unknown_parent() } else { error }
 }

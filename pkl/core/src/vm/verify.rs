@@ -1,12 +1,10 @@
 //! Verifies the types and annotations that a module declares before it is rendered, whether or not they are used.
-
-use pkl_parser::ast;
-use std::sync::Arc;
+//! The objects of annotations are created only to report their errors.
 
 use super::{Resolved, Vm};
 use crate::error::{ErrorCode, Failure, Raised, Result};
-use crate::ir::{AliasIr, Code, Scope, Ty, TyIx};
-use crate::value::{ClassId, ModuleId, ObjectId, TypeAliasId};
+use crate::ir::{AliasIr, Code, Ty, TyIx};
+use crate::value::{ModuleId, ObjectId, TypeAliasId};
 
 impl<'ir> Vm<'ir> {
     /// Verifies the module that an object stands for, and those it builds on.
@@ -29,27 +27,27 @@ impl<'ir> Vm<'ir> {
     fn verify_declarations(&mut self, module: ModuleId, object: ObjectId) -> Result<()> {
         let ir = self.module(module).ir;
         if let Some(decl) = ir.ast.root().decl {
-            self.verify_annotations(module, &ir.scope, decl.annotations)?;
+            self.annotation_objects(module, &ir.scope, decl.annotations)?;
         }
         for position in 0..ir.aliases.len() {
             let alias = self.alias_at(module, position);
             self.verify_alias(alias)?;
             let declared = &ir.ast[ir.aliases[position].ast];
-            self.verify_annotations(module, &ir.scope, declared.annotations)?;
+            self.annotation_objects(module, &ir.scope, declared.annotations)?;
         }
         let class = self.heap.object(object).class;
         // An amending module has its parent's class, so its own members are taken from its IR.
         if self.module(module).base.is_none() || self.heap.class(class).module == module {
-            self.verify_class(module, class)?;
+            self.verify_members(module, self.heap.class(class).ir)?;
         } else {
             self.verify_members(module, &ir.class)?;
         }
         for position in 0..ir.classes.len() {
             let class = self.class_at(module, position)?;
             if let Some(id) = ir.classes[position].ast {
-                self.verify_annotations(module, &ir.scope, ir.ast[id].annotations)?;
+                self.annotation_objects(module, &ir.scope, ir.ast[id].annotations)?;
             }
-            self.verify_class(module, class)?;
+            self.verify_members(module, self.heap.class(class).ir)?;
         }
         Ok(())
     }
@@ -88,11 +86,6 @@ impl<'ir> Vm<'ir> {
         Ok(())
     }
 
-    fn verify_class(&mut self, module: ModuleId, class: ClassId) -> Result<()> {
-        let ir = self.heap.class(class).ir;
-        self.verify_members(module, ir)
-    }
-
     /// Verifies the declared types and the annotations of a class's properties and methods.
     fn verify_members(&mut self, module: ModuleId, class: &'ir crate::ir::ClassIr) -> Result<()> {
         let ir = self.module(module).ir;
@@ -102,7 +95,7 @@ impl<'ir> Vm<'ir> {
                 self.verify_types(code)?;
             }
             if let Some(id) = member.ast {
-                self.verify_annotations(module, &ir.scope, ir.ast[id].annotations)?;
+                self.annotation_objects(module, &ir.scope, ir.ast[id].annotations)?;
             }
         }
         for method in &members.methods {
@@ -110,7 +103,7 @@ impl<'ir> Vm<'ir> {
             for ty in lowered.params.iter().filter_map(|param| param.ty).chain(lowered.result) {
                 self.verify_type(&lowered.code, ty)?;
             }
-            self.verify_annotations(module, &ir.scope, ir.ast[method.ast].annotations)?;
+            self.annotation_objects(module, &ir.scope, ir.ast[method.ast].annotations)?;
         }
         Ok(())
     }
@@ -178,19 +171,6 @@ impl<'ir> Vm<'ir> {
                 _ => return Ok(()),
             }
         }
-    }
-
-    /// Creates the annotations' objects, only to report their errors.
-    fn verify_annotations(
-        &mut self,
-        module: ModuleId,
-        scope: &Arc<Scope>,
-        annotations: ast::List<ast::Annotation>,
-    ) -> Result<()> {
-        if annotations.is_empty() {
-            return Ok(());
-        }
-        self.annotation_objects(module, scope, annotations).map(|_| ())
     }
 }
 
