@@ -63,14 +63,6 @@ impl<E: From<DetailedError>> Session<'_, '_, E> {
 
     /// The key of an entry, the name of a property, or the index of an element.
     pub fn key(&mut self, item: &Item) -> Handle {
-        let vm = self.vm();
-        Handle(match item.key {
-            MemberKey::Entry(key) => key,
-            MemberKey::Element(index) => Value::Int(i64::from(index)),
-            MemberKey::Property(name) => {
-                let name = vm.text_of(name);
-                vm.heap.string(name)
-            }
-        })
+        Handle(self.vm().key_value(item.key))
     }
 }

@@ -45,19 +45,6 @@ pub(super) fn get_property_or_null(vm: &mut Vm<'_>, this: Value, args: &[Value])
     Ok(vm.find_property(this, name)?.unwrap_or(Value::NULL))
 }
 
-/// The visible properties of an object.
-pub(super) fn properties(vm: &mut Vm<'_>, object: ObjectId) -> Result<Vec<(Symbol, Value)>> {
-    let mut properties = Vec::new();
-    let members = vm.members_of(object);
-    vm.force_in_order(object, &members)?;
-    for (key, place) in members {
-        if let MemberKey::Property(name) = key {
-            properties.push((name, vm.force(object, place)?));
-        }
-    }
-    Ok(properties)
-}
-
 /// The names of the visible properties of an object.
 pub(super) fn property_names(vm: &mut Vm<'_>, object: ObjectId) -> Vec<Symbol> {
     let names = vm.members_of(object).into_iter().filter_map(|(key, _)| match key {
@@ -76,12 +63,13 @@ fn to_dynamic(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
     Ok(dynamic)
 }
 
-fn to_map(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
-    let mut pairs = Vec::new();
-    for (name, value) in properties(vm, args::object(this))? {
-        let name = vm.text_of(name);
-        pairs.push((vm.heap.string(name), value));
-    }
+pub(super) fn to_map(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
+    let pairs = vm.forced_members(args::object(this), |vm, key, value| match key {
+        MemberKey::Property(name) => Some((vm.heap.string(vm.text_of(name)), value)),
+        MemberKey::Entry(key) => Some((key, value)),
+        // The elements aren't in the map, but they are read.
+        MemberKey::Element(_) => None,
+    })?;
     vm.make_map(&pairs)
 }
 

@@ -113,22 +113,37 @@ impl Vm<'_> {
                 if self.object_kind(class)? == ObjectKind::Typed {
                     return Err(self.not_iterable(value)?);
                 }
-                let mut pairs = Vec::new();
-                let members = self.members_of(object);
-                self.force_in_order(object, &members)?;
-                for (key, place) in members {
-                    let value = self.force(object, place)?;
-                    let key = match key {
-                        MemberKey::Property(name) => Value::String(self.name_string(name)),
-                        MemberKey::Entry(key) => key,
-                        MemberKey::Element(position) => Value::Int(i64::from(position)),
-                    };
-                    pairs.push((key, value));
-                }
-                pairs
+                self.forced_members(object, |vm, key, value| Some((vm.key_value(key), value)))?
             }
             other => return Err(self.not_iterable(other)?),
         })
+    }
+
+    /// Evaluates all visible members of an object, and collects what `keep` makes of them.
+    #[inline]
+    pub(crate) fn forced_members<T>(
+        &mut self,
+        object: ObjectId,
+        mut keep: impl FnMut(&mut Self, MemberKey, Value) -> Option<T>,
+    ) -> Result<Vec<T>> {
+        let members = self.members_of(object);
+        self.force_in_order(object, &members)?;
+        let mut kept = Vec::new();
+        for (key, place) in members {
+            let value = self.force(object, place)?;
+            kept.extend(keep(self, key, value));
+        }
+        Ok(kept)
+    }
+
+    /// The name of a property, the key of an entry, or the index of an element.
+    #[inline]
+    pub(crate) fn key_value(&mut self, key: MemberKey) -> Value {
+        match key {
+            MemberKey::Property(name) => Value::String(self.name_string(name)),
+            MemberKey::Entry(key) => key,
+            MemberKey::Element(position) => Value::Int(i64::from(position)),
+        }
     }
 
     /// Fails if `count` more values would exceed the memory limit.
@@ -176,18 +191,13 @@ impl Vm<'_> {
                 if self.object_kind(class)? == ObjectKind::Typed {
                     return Err(self.not_iterable(value)?.with_hint(TYPED));
                 }
-                let mut spread = Vec::new();
-                let members = self.members_of(object);
-                self.force_in_order(object, &members)?;
-                for (key, place) in members {
-                    let value = self.force(object, place)?;
-                    spread.push(match key {
+                self.forced_members(object, |_, key, value| {
+                    Some(match key {
                         MemberKey::Property(name) => Spread::Property(name, value),
                         MemberKey::Entry(key) => Spread::Entry(key, value),
                         MemberKey::Element(_) => Spread::Element(value),
-                    });
-                }
-                Ok(spread)
+                    })
+                })
             }
             Value::Map(_) => {
                 Ok(self.iterate(value)?.into_iter().map(|(key, value)| Spread::Entry(key, value)).collect())
