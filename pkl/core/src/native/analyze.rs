@@ -11,8 +11,6 @@ use crate::vm::Vm;
 
 pub(super) static METHODS: Table = &[("pkl.analyze#importGraph", import_graph)];
 
-pub(super) static PROPERTIES: Table = &[];
-
 /// The absolute URIs of the modules that a module amends, extends or imports, in clauses and expressions.
 fn imports_of(
     vm: &Vm<'_>,

@@ -1,11 +1,9 @@
 //! The members of `Bytes`.
 //! A function listed in a table implements that Pkl member, given the receiver `this` and type-checked arguments.
 
-use pkl_data::bytes;
+use pkl_data::bytes::{self, Charset};
 use pkl_data::units::{DataSize, DataSizeUnit};
-use std::sync::Arc;
 
-use super::string::charset;
 use super::{Table, args};
 use crate::error::{ErrorCode, Raised, Result};
 use crate::value::Value;
@@ -28,11 +26,11 @@ pub(super) static PROPERTIES: Table = &[
     ("pkl.base#Bytes.sha256Int", sha256_int),
 ];
 
-/// The contents of a `Bytes` value.
-fn bytes_in(vm: &Vm<'_>, value: Value) -> Arc<[u8]> {
+/// The contents of `Bytes`, or the UTF-8 of a `String`, which has the same digests.
+fn bytes_in<'vm>(vm: &'vm Vm<'_>, value: Value) -> &'vm [u8] {
     match value {
-        Value::Bytes(id) => Arc::clone(vm.heap.bytes_of(id)),
-        other => panic!("the declaration says Bytes, not {other:?}"),
+        Value::Bytes(id) => vm.heap.bytes_of(id),
+        other => vm.str(other).as_bytes(),
     }
 }
 
@@ -54,8 +52,8 @@ fn size(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
 
 macro_rules! texts {
     ($($name:ident: $text:path;)*) => {$(
-        fn $name(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
-            let text = $text(&bytes_in(vm, this));
+        pub(super) fn $name(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
+            let text = $text(bytes_in(vm, this));
             Ok(vm.heap.string(text))
         }
     )*};
@@ -69,8 +67,8 @@ texts! {
     sha256: bytes::sha256;
 }
 
-fn sha256_int(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
-    Ok(Value::Int(bytes::sha256_int(&bytes_in(vm, this))))
+pub(super) fn sha256_int(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
+    Ok(Value::Int(bytes::sha256_int(bytes_in(vm, this))))
 }
 
 fn get_or_null(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
@@ -80,7 +78,7 @@ fn get_or_null(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
 }
 
 fn decode_to_string(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
-    let Some(text) = charset(vm, args[0]).decode(&bytes_in(vm, this)) else {
+    let Some(text) = charset(vm, args[0]).decode(bytes_in(vm, this)) else {
         let message = format!("Invalid bytes for charset \"{}\".", vm.str(args[0]));
         return Err(Raised::new(ErrorCode::Parse, message));
     };
@@ -90,4 +88,9 @@ fn decode_to_string(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Valu
 fn to_list(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
     let items = bytes_in(vm, this).iter().map(|&byte| Value::Int(i64::from(byte))).collect();
     Ok(Value::List(vm.heap.add_list(items)))
+}
+
+/// A `Charset`.
+pub(super) fn charset(vm: &Vm<'_>, value: Value) -> Charset {
+    Charset::parse(vm.str(value)).expect("the declaration says Charset")
 }

@@ -16,8 +16,6 @@ pub(super) static METHODS: Table = &[
     ("pkl.base#Dynamic.toTyped", to_typed),
 ];
 
-pub(super) static PROPERTIES: Table = &[];
-
 fn length(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
     Ok(args::count(vm.element_count(args::object(this))))
 }

@@ -4,7 +4,7 @@
 
 use super::collection::access::distinct;
 use super::collection::search::{search, search_back};
-use super::collection::{position, position_or_none};
+use super::collection::{no_match, position, position_or_none};
 use super::{Table, args};
 use crate::error::{ErrorCode, Failure, Raised, Result};
 use crate::value::Value;
@@ -150,11 +150,7 @@ fn found_or_null(found: Option<(usize, Value)>) -> Value {
 fn found(vm: &mut Vm<'_>, this: Value, found: Option<(usize, Value)>) -> Result<Value> {
     match found {
         Some((index, _)) => Ok(args::count(index)),
-        None => {
-            let shown = vm.show_shallow(this)?;
-            let message = format!("Cannot find matching element in collection.\nCollection: {shown}");
-            Err(Raised::new(ErrorCode::InvalidArgument, message))
-        }
+        None => Err(no_match(vm, this)),
     }
 }
 

@@ -63,7 +63,7 @@ mod protobuf;
 pub(crate) mod reflect;
 mod regex;
 pub(crate) mod render;
-mod render_more;
+
 mod set;
 mod sine;
 mod string;
@@ -88,7 +88,7 @@ pub(crate) type Table = &'static [(&'static str, NativeMethod)];
 /// The methods and properties of all files.
 static TABLES: &[(Table, Table)] = &[
     (&[], number::UNITS),
-    (analyze::METHODS, analyze::PROPERTIES),
+    (analyze::METHODS, &[]),
     (any::METHODS, any::PROPERTIES),
     (benchmark::METHODS, &[]),
     (binary::METHODS, &[]),
@@ -99,7 +99,7 @@ static TABLES: &[(Table, Table)] = &[
     (collection::parts::METHODS, &[]),
     (collection::search::METHODS, &[]),
     (collection::transform::METHODS, &[]),
-    (dynamic::METHODS, dynamic::PROPERTIES),
+    (dynamic::METHODS, &[]),
     (function::METHODS, function::PROPERTIES),
     (int_seq::METHODS, int_seq::PROPERTIES),
     (list::METHODS, list::PROPERTIES),
@@ -107,8 +107,8 @@ static TABLES: &[(Table, Table)] = &[
     (map::METHODS, map::PROPERTIES),
     (mapping::METHODS, mapping::PROPERTIES),
     (math::METHODS, math::PROPERTIES),
-    (module::METHODS, module::PROPERTIES),
-    (platform::METHODS, platform::PROPERTIES),
+    (module::METHODS, &[]),
+    (&[], platform::PROPERTIES),
     (reflect::CLASS_METHODS, reflect::CLASS),
     (reflect::FUNCTIONS, reflect::MODULE),
     (reflect::TYPE_METHODS, reflect::TYPE),
@@ -120,13 +120,12 @@ static TABLES: &[(Table, Table)] = &[
     (paths::METHODS, &[]),
     (crate::vm::references::METHODS, &[]),
     (regex::METHODS, regex::PROPERTIES),
-    (render::METHODS, render::PROPERTIES),
-    (render_more::METHODS, &[]),
-    (set::METHODS, set::PROPERTIES),
+    (render::METHODS, &[]),
+    (set::METHODS, &[]),
     (string::METHODS, string::PROPERTIES),
     (string_search::METHODS, &[]),
     (test::METHODS, test::PROPERTIES),
-    (typed::METHODS, typed::PROPERTIES),
+    (typed::METHODS, &[]),
     (unit::METHODS, unit::PROPERTIES),
 ];
 

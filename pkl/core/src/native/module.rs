@@ -8,8 +8,6 @@ use crate::vm::Vm;
 
 pub(super) static METHODS: Table = &[("pkl.base#Module.relativePathTo", relative_path_to)];
 
-pub(super) static PROPERTIES: Table = &[];
-
 /// The URI of the module that an object is, or that it amends.
 fn uri_of(vm: &Vm<'_>, mut object: ObjectId) -> std::sync::Arc<str> {
     loop {

@@ -8,8 +8,6 @@ use crate::error::Result;
 use crate::value::Value;
 use crate::vm::Vm;
 
-pub(super) static METHODS: Table = &[];
-
 pub(super) static PROPERTIES: Table =
     &[("pkl.platform#current", current_platform), ("pkl.release#current", current_release)];
 

@@ -21,18 +21,10 @@ use crate::vm::{Known, Resolved, Vm};
 const SIZED_INTEGERS: [&str; 7] = ["Int8", "Int16", "Int32", "UInt8", "UInt16", "UInt32", "UInt"];
 
 pub(super) static METHODS: Table = &[
-    ("pkl.protobuf#Renderer.renderDocument", document),
-    ("pkl.protobuf#Renderer.renderValue", value),
+    ("pkl.protobuf#Renderer.renderDocument", |vm, this, args| render(vm, this, args[0], textproto::document)),
+    ("pkl.protobuf#Renderer.renderValue", |vm, this, args| render(vm, this, args[0], textproto::value)),
     ("pkl.protobuf#Renderer.renderType", render_type),
 ];
-
-fn document(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
-    render(vm, this, args[0], textproto::document)
-}
-
-fn value(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
-    render(vm, this, args[0], textproto::value)
-}
 
 /// `renderType`: returns the simple name of the argument's own class, as the official evaluator does.
 fn render_type(vm: &mut Vm<'_>, _: Value, args: &[Value]) -> Result<Value> {

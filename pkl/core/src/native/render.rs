@@ -1,7 +1,7 @@
-//! The renderers of the base module.
+//! The renderers of the base module, `pkl:xml` and `pkl:jsonnet`.
 
 use pkl_data::error::{PathStep, RenderError};
-use pkl_data::render::{json, pcf, plist, properties, yaml};
+use pkl_data::render::{json, jsonnet, pcf, plist, properties, xml, yaml};
 use pkl_data::tree::Tree;
 
 use super::Table;
@@ -24,9 +24,11 @@ pub(super) static METHODS: Table = &[
     ("pkl.base#PListRenderer.renderValue", plist_value),
     ("pkl.base#PropertiesRenderer.renderDocument", properties_document),
     ("pkl.base#PropertiesRenderer.renderValue", properties_value),
+    ("pkl.xml#Renderer.renderDocument", xml_document),
+    ("pkl.xml#Renderer.renderValue", xml_value),
+    ("pkl.jsonnet#Renderer.renderDocument", jsonnet_document),
+    ("pkl.jsonnet#Renderer.renderValue", jsonnet_value),
 ];
-
-pub(super) static PROPERTIES: Table = &[];
 
 /// How a format renders a tree.
 pub(crate) type Rendering<'r> = &'r dyn Fn(&Tree) -> std::result::Result<String, RenderError>;
@@ -227,6 +229,24 @@ fn properties_options(vm: &mut Vm<'_>, this: Value) -> Result<properties::Option
     })
 }
 
+fn xml_options(vm: &mut Vm<'_>, this: Value) -> Result<xml::Options> {
+    let name = vm.store.symbol("rootElementAttributes");
+    let attributes = vm.read_property(this, name)?;
+    let root_element_attributes = match Exporter::new(Export::Strict, None).export(vm, attributes)? {
+        Tree::Mapping(entries) => entries,
+        _ => Vec::new(),
+    };
+    let version =
+        if text(vm, this, "xmlVersion")? == "1.1" { xml::Version::Xml11 } else { xml::Version::Xml10 };
+    Ok(xml::Options {
+        indent: text(vm, this, "indent")?,
+        version,
+        root_element_name: text(vm, this, "rootElementName")?,
+        root_element_attributes,
+        max_bytes: vm.limits().output,
+    })
+}
+
 macro_rules! renderers {
     ($($name:ident: $options:ident, $render:path, $mixed:expr;)*) => {$(
         fn $name(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
@@ -245,4 +265,8 @@ renderers! {
     plist_value: plist_options, plist::value, Some("XML property list");
     properties_document: properties_options, properties::document, None;
     properties_value: properties_options, properties::value, None;
+    xml_document: xml_options, xml::document, Some("XML");
+    xml_value: xml_options, xml::value, Some("XML");
+    jsonnet_document: json_options, jsonnet::document, Some("Jsonnet");
+    jsonnet_value: json_options, jsonnet::value, Some("Jsonnet");
 }

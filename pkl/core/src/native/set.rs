@@ -10,8 +10,6 @@ use crate::vm::Vm;
 pub(super) static METHODS: Table =
     &[("pkl.base#Set.intersect", intersect), ("pkl.base#Set.difference", difference)];
 
-pub(super) static PROPERTIES: Table = &[];
-
 /// The items that both sets have, in the order of the shorter one.
 fn intersect(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
     let length = |set| vm.heap.set(args::set(set)).len();

@@ -9,6 +9,7 @@ use pkl_data::text;
 use pkl_data::tree::Tree;
 use std::sync::Arc;
 
+use super::bytes::{base64, charset, md5, sha1, sha256, sha256_int};
 use super::{Table, args};
 use crate::error::{ErrorCode, Failure, Raised, Result};
 use crate::value::Value;
@@ -73,17 +74,6 @@ fn error_with_string(code: ErrorCode, message: impl std::fmt::Display, text: &st
     Raised::new(code, format!("{message}\nString: {}", excerpt(&Tree::from(text))))
 }
 
-/// A number of characters, which can't be negative.
-fn natural(value: Value) -> Result<usize> {
-    let number = args::int(value);
-    usize::try_from(number).map_err(|_| {
-        Raised::new(
-            ErrorCode::InvalidArgument,
-            format!("Expected a positive number, but got `{}`.", args::grouped(number)),
-        )
-    })
-}
-
 /// Fails if a text of so many bytes would exceed the memory limit.
 fn reserve(vm: &mut Vm<'_>, bytes: usize) -> Result<()> {
     if vm.heap.bytes().saturating_add(bytes) > vm.limits().memory {
@@ -98,8 +88,7 @@ fn length(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
 }
 
 fn last_index(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
-    let length = i64::try_from(text::length(vm.str(this))).unwrap_or(i64::MAX);
-    Ok(Value::Int(length - 1))
+    Ok(args::last_index(text::length(vm.str(this))))
 }
 
 fn is_empty(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
@@ -116,30 +105,6 @@ fn is_regex(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
 
 fn is_base64(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
     Ok(Value::boolean(bytes::from_base64(vm.str(this)).is_ok()))
-}
-
-fn md5(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
-    let digest = bytes::md5(vm.str(this).as_bytes());
-    Ok(vm.heap.string(digest))
-}
-
-fn sha1(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
-    let digest = bytes::sha1(vm.str(this).as_bytes());
-    Ok(vm.heap.string(digest))
-}
-
-fn sha256(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
-    let digest = bytes::sha256(vm.str(this).as_bytes());
-    Ok(vm.heap.string(digest))
-}
-
-fn sha256_int(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
-    Ok(Value::Int(bytes::sha256_int(vm.str(this).as_bytes())))
-}
-
-fn base64(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
-    let encoded = bytes::to_base64(vm.str(this).as_bytes());
-    Ok(vm.heap.string(encoded))
 }
 
 /// Decodes the receiver as base 64.
@@ -196,7 +161,7 @@ fn replace_range(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> 
 }
 
 fn repeat(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
-    let count = natural(args[0])?;
+    let count = args::positive_count(args[0])?;
     reserve(vm, vm.str(this).len().saturating_mul(count))?;
     let repeated = vm.str(this).repeat(count);
     Ok(vm.heap.string(repeated))
@@ -205,7 +170,7 @@ fn repeat(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
 macro_rules! parts {
     ($($name:ident: $part:path;)*) => {$(
         fn $name(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
-            let part = $part(vm.str(this), natural(args[0])?).to_owned();
+            let part = $part(vm.str(this), args::positive_count(args[0])?).to_owned();
             Ok(vm.heap.string(part))
         }
     )*};
@@ -339,9 +304,4 @@ fn encode_to_bytes(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value
         _ => charset.encode(vm.str(this)).into(),
     };
     Ok(Value::Bytes(vm.heap.add_bytes(encoded)))
-}
-
-/// A `Charset`.
-pub(super) fn charset(vm: &Vm<'_>, value: Value) -> Charset {
-    Charset::parse(vm.str(value)).expect("the declaration says Charset")
 }

@@ -21,12 +21,12 @@ pub(super) static METHODS: Table = &[
     ("pkl.base#String.indexOfOrNull", index_of_or_null),
     ("pkl.base#String.lastIndexOf", last_index_of),
     ("pkl.base#String.lastIndexOfOrNull", last_index_of_or_null),
-    ("pkl.base#String.replaceFirst", replace_first),
-    ("pkl.base#String.replaceLast", replace_last),
-    ("pkl.base#String.replaceAll", replace_all),
-    ("pkl.base#String.replaceFirstMapped", replace_first_mapped),
-    ("pkl.base#String.replaceLastMapped", replace_last_mapped),
-    ("pkl.base#String.replaceAllMapped", replace_all_mapped),
+    ("pkl.base#String.replaceFirst", |vm, this, args| replace(vm, this, args, Which::First)),
+    ("pkl.base#String.replaceLast", |vm, this, args| replace(vm, this, args, Which::Last)),
+    ("pkl.base#String.replaceAll", |vm, this, args| replace(vm, this, args, Which::All)),
+    ("pkl.base#String.replaceFirstMapped", |vm, this, args| replace_mapped(vm, this, args, Which::First)),
+    ("pkl.base#String.replaceLastMapped", |vm, this, args| replace_mapped(vm, this, args, Which::Last)),
+    ("pkl.base#String.replaceAllMapped", |vm, this, args| replace_mapped(vm, this, args, Which::All)),
     ("pkl.base#String.split", split),
     ("pkl.base#String.splitLimit", split_limit),
 ];
@@ -119,18 +119,6 @@ fn replace(vm: &mut Vm<'_>, this: Value, args: &[Value], which: Which) -> Result
     Ok(vm.heap.string(replaced))
 }
 
-fn replace_first(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
-    replace(vm, this, args, Which::First)
-}
-
-fn replace_last(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
-    replace(vm, this, args, Which::Last)
-}
-
-fn replace_all(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
-    replace(vm, this, args, Which::All)
-}
-
 /// The matches of the first argument in `this`.
 fn found(vm: &Vm<'_>, this: Value, pattern: Value, which: Which) -> Result<Vec<Found>> {
     self::pattern(vm, pattern).find(which, vm.str(this), &mut vm.regex_budget()).map_err(limit_exceeded)
@@ -151,18 +139,6 @@ fn replace_mapped(vm: &mut Vm<'_>, this: Value, args: &[Value], which: Which) ->
         pieces.push((found, piece));
     }
     Ok(vm.heap.string(text::splice(&text, &pieces)))
-}
-
-fn replace_first_mapped(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
-    replace_mapped(vm, this, args, Which::First)
-}
-
-fn replace_last_mapped(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
-    replace_mapped(vm, this, args, Which::Last)
-}
-
-fn replace_all_mapped(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
-    replace_mapped(vm, this, args, Which::All)
 }
 
 /// Splits the string at the pattern's matches into a `List`, of at most `limit` parts if one is given.

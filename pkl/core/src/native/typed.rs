@@ -19,8 +19,6 @@ pub(super) static METHODS: Table = &[
     ("pkl.base#Typed.toMap", to_map),
 ];
 
-pub(super) static PROPERTIES: Table = &[];
-
 pub(super) fn has_property(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
     let name = vm.store.symbol(vm.str(args[0]));
     let object = args::object(this);

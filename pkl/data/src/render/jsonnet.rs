@@ -8,22 +8,8 @@ use crate::error::RenderError;
 use crate::number::float_to_string;
 use crate::tree::{ClassName, Tree, Typed};
 
-/// The options of `jsonnet.Renderer`.
-#[derive(Clone, Debug)]
-pub struct Options {
-    /// `indent`: without one everything stands on one line.
-    pub indent: String,
-    /// `omitNullProperties`: leaves out entries of maps and mappings too.
-    pub omit_null_properties: bool,
-    /// The longest output.
-    pub max_bytes: usize,
-}
-
-impl Default for Options {
-    fn default() -> Self {
-        Self { indent: "  ".to_owned(), omit_null_properties: true, max_bytes: super::DEFAULT_MAX_BYTES }
-    }
-}
+/// The options of `jsonnet.Renderer`, which are those of JSON.
+pub type Options = super::json::Options;
 
 const KEYWORDS: [&str; 18] = [
     "assert",

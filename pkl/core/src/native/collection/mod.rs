@@ -17,7 +17,7 @@ use crate::vm::{Known, Vm};
 
 /// A table that registers each native for both classes.
 macro_rules! shared {
-    ($($name:literal => $native:path),* $(,)?) => {
+    ($($name:literal => $native:expr),* $(,)?) => {
         &[$(
             (concat!("pkl.base#List.", $name), $native),
             (concat!("pkl.base#Set.", $name), $native),
@@ -77,7 +77,7 @@ fn empty_error(vm: &mut Vm<'_>, collection: Value) -> Failure {
 }
 
 /// The error for a search that finds no item.
-fn no_match(vm: &mut Vm<'_>, collection: Value) -> Failure {
+pub(super) fn no_match(vm: &mut Vm<'_>, collection: Value) -> Failure {
     failure(vm, ErrorCode::InvalidArgument, "Cannot find matching element in collection.", collection)
 }
 

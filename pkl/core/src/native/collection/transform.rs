@@ -18,8 +18,8 @@ pub(in super::super) static METHODS: Table = shared! {
     "mapIndexed" => map_indexed,
     "mapNonNull" => map_non_null,
     "mapNonNullIndexed" => map_non_null_indexed,
-    "flatMap" => flat_map,
-    "flatMapIndexed" => flat_map_indexed,
+    "flatMap" => |vm, this, args| flat_mapped(vm, this, args[0], false),
+    "flatMapIndexed" => |vm, this, args| flat_mapped(vm, this, args[0], true),
     "flatten" => flatten,
     "add" => add,
     "repeat" => repeat,
@@ -63,14 +63,6 @@ fn map_non_null_indexed(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<
     let mut results = applied(vm, this, args[0], true)?;
     results.retain(|result| !result.is_null());
     few_of_same_kind(vm, this, results)
-}
-
-fn flat_map(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
-    flat_mapped(vm, this, args[0], false)
-}
-
-fn flat_map_indexed(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
-    flat_mapped(vm, this, args[0], true)
 }
 
 /// Applies `function` to each item, with its index if `indexed` is set, and concatenates the resulting collections.
