@@ -59,12 +59,7 @@ pub type TraceSink = Arc<dyn Fn(&str) + Send + Sync>;
 
 /// Decides what an [`Evaluator`] can read and how far it may go.
 pub struct EvaluatorBuilder {
-    modules: Vec<Box<dyn ModuleReader>>,
-    resources: Vec<Box<dyn ResourceReader>>,
-    allowed_modules: Allowed,
-    allowed_resources: Allowed,
-    volatile: Vec<String>,
-    dependencies: Option<Box<dyn Dependencies>>,
+    readers: Readers,
     limits: Limits,
     trace: Option<TraceSink>,
     trace_mode: TraceMode,
@@ -77,21 +72,21 @@ impl EvaluatorBuilder {
     /// Adds a reader of modules.
     #[must_use]
     pub fn module_reader(mut self, reader: impl ModuleReader + 'static) -> Self {
-        self.modules.push(Box::new(reader));
+        self.readers.modules.push(Box::new(reader));
         self
     }
 
     /// Adds a reader of resources.
     #[must_use]
     pub fn resource_reader(mut self, reader: impl ResourceReader + 'static) -> Self {
-        self.resources.push(Box::new(reader));
+        self.readers.resources.push(Box::new(reader));
         self
     }
 
     /// Adds a reader of resources each read of which may give another value.
     #[must_use]
     pub fn volatile_resource_reader(mut self, reader: impl ResourceReader + 'static) -> Self {
-        self.volatile.push(reader.scheme().to_owned());
+        self.readers.volatile.push(reader.scheme().to_owned());
         self.resource_reader(reader)
     }
 
@@ -101,14 +96,14 @@ impl EvaluatorBuilder {
         mut self,
         change: impl FnMut(Box<dyn ResourceReader>) -> Box<dyn ResourceReader>,
     ) -> Self {
-        self.resources = self.resources.into_iter().map(change).collect();
+        self.readers.resources = self.readers.resources.into_iter().map(change).collect();
         self
     }
 
     /// Lets programs name packages in dependency notation (`@name/path`).
     #[must_use]
     pub fn dependencies(mut self, dependencies: impl Dependencies + 'static) -> Self {
-        self.dependencies = Some(Box::new(dependencies));
+        self.readers.dependencies = Some(Box::new(dependencies));
         self
     }
 
@@ -139,14 +134,14 @@ impl EvaluatorBuilder {
     /// Which modules may be loaded, those given as text among them; all that have a reader, if nothing is said.
     #[must_use]
     pub fn allowed_modules(mut self, allowed: Allowed) -> Self {
-        self.allowed_modules = allowed;
+        self.readers.allowed_modules = allowed;
         self
     }
 
     /// Which resources may be read; all that have a reader, if nothing is said.
     #[must_use]
     pub fn allowed_resources(mut self, allowed: Allowed) -> Self {
-        self.allowed_resources = allowed;
+        self.readers.allowed_resources = allowed;
         self
     }
 
@@ -196,19 +191,12 @@ impl EvaluatorBuilder {
     /// The evaluator.
     pub fn build(mut self) -> Evaluator {
         // Modules read their output format from an external property, so `prop:` always needs a reader.
-        if !self.resources.iter().any(|reader| reader.scheme() == "prop") {
-            self.resources.push(Box::new(PropertyReader::default()));
+        if !self.readers.resources.iter().any(|reader| reader.scheme() == "prop") {
+            self.readers.resources.push(Box::new(PropertyReader::default()));
         }
         Evaluator {
             store: Store::new(self.kept),
-            readers: Readers {
-                modules: self.modules,
-                resources: self.resources,
-                allowed_modules: self.allowed_modules,
-                allowed_resources: self.allowed_resources,
-                volatile: self.volatile,
-                dependencies: self.dependencies,
-            },
+            readers: self.readers,
             limits: self.limits,
             trace: self.trace,
             trace_mode: self.trace_mode,
@@ -242,12 +230,7 @@ impl Evaluator {
     /// A builder whose evaluator reads the standard library only, and has no external properties.
     pub fn builder() -> EvaluatorBuilder {
         EvaluatorBuilder {
-            modules: vec![Box::new(LibraryReader)],
-            resources: Vec::new(),
-            allowed_modules: Allowed::All,
-            allowed_resources: Allowed::All,
-            volatile: Vec::new(),
-            dependencies: None,
+            readers: Readers { modules: vec![Box::new(LibraryReader)], ..Readers::default() },
             limits: Limits::default(),
             trace: None,
             trace_mode: TraceMode::default(),

@@ -25,9 +25,10 @@ pub use pkl_regex::SyntaxError as PatternError;
 type Result<T, E = Failure> = std::result::Result<T, E>;
 
 /// Which URIs a program may read. The library is part of the language: `pkl:` is always allowed.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub enum Allowed {
     /// Everything that has a reader.
+    #[default]
     All,
     /// The URIs that begin with one of these.
     Prefixes(Vec<String>),
@@ -103,6 +104,7 @@ impl PathPattern {
 }
 
 /// The readers of a host.
+#[derive(Default)]
 pub(crate) struct Readers {
     pub(crate) modules: Vec<Box<dyn ModuleReader>>,
     pub(crate) resources: Vec<Box<dyn ResourceReader>>,
