@@ -1,7 +1,5 @@
 //! `Bytes`, and the encodings and digests that strings have too.
 
-use std::fmt;
-
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use md5::Md5;
@@ -45,33 +43,24 @@ pub fn sha256_int(bytes: &[u8]) -> i64 {
 }
 
 /// Why a text isn't base 64. Displays as the Java library says it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Base64Error {
     /// A single character.
+    #[error("Input byte[] should at least have 2 bytes for base64 bytes")]
     TooShort,
     /// A character (as a byte) that doesn't belong there.
+    #[error("Illegal base64 character {0:x}")]
     IllegalCharacter(u8),
     /// Padding in the wrong place.
+    #[error("Input byte array has wrong 4-byte ending unit")]
     WrongEnding,
     /// Something after the padding.
+    #[error("Input byte array has incorrect ending byte at {0}")]
     IncorrectEnding(usize),
     /// Bits that make no byte.
+    #[error("Last unit does not have enough valid bits")]
     NotEnoughBits,
 }
-
-impl fmt::Display for Base64Error {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::TooShort => f.write_str("Input byte[] should at least have 2 bytes for base64 bytes"),
-            Self::IllegalCharacter(byte) => write!(f, "Illegal base64 character {byte:x}"),
-            Self::WrongEnding => f.write_str("Input byte array has wrong 4-byte ending unit"),
-            Self::IncorrectEnding(at) => write!(f, "Input byte array has incorrect ending byte at {at}"),
-            Self::NotEnoughBits => f.write_str("Last unit does not have enough valid bits"),
-        }
-    }
-}
-
-impl std::error::Error for Base64Error {}
 
 /// Decodes base 64; padding may be left out.
 ///

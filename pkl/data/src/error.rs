@@ -1,11 +1,10 @@
 //! The errors of rendering a value.
 
-use std::fmt;
-
 use crate::tree::Tree;
 
 /// A value that a format can't hold, and where it was found.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, thiserror::Error)]
+#[error("{message}")]
 pub struct RenderError {
     /// The kind of error.
     pub code: RenderErrorCode,
@@ -64,11 +63,3 @@ pub enum PathStep {
     /// An element, counted from zero.
     Element(usize),
 }
-
-impl fmt::Display for RenderError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.message)
-    }
-}
-
-impl std::error::Error for RenderError {}

@@ -1,13 +1,13 @@
 //! JSON, strictly as RFC 8259 has it.
 
 use std::collections::HashMap;
-use std::fmt;
 use std::sync::Arc;
 
 use crate::tree::{MAX_DEPTH, Member, Tree};
 
 /// An error in a JSON text, with its position.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{description} at {line}:{column}")]
 pub struct JsonError {
     /// The message, without the position.
     pub description: String,
@@ -16,14 +16,6 @@ pub struct JsonError {
     /// The column, counted from one in UTF-16 units.
     pub column: usize,
 }
-
-impl fmt::Display for JsonError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} at {}:{}", self.description, self.line, self.column)
-    }
-}
-
-impl std::error::Error for JsonError {}
 
 /// Reads a JSON text.
 ///

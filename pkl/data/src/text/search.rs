@@ -1,7 +1,5 @@
 //! Finding and replacing a literal text or a regular expression.
 
-use std::fmt;
-
 use pkl_regex::{Budget, LimitError, Match, Regex, ReplacementError};
 
 /// The pattern of a search.
@@ -59,11 +57,13 @@ pub enum Which {
 }
 
 /// Why replacing failed.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, thiserror::Error)]
 pub enum PatternError {
     /// The regular expression took too long.
-    Limit(LimitError),
+    #[error(transparent)]
+    Limit(#[from] LimitError),
     /// The replacement text refers to a group that isn't there.
+    #[error("Error replacing matches for regex `{pattern}` with `{replacement}`: `{error}`")]
     Replacement {
         /// The pattern.
         pattern: String,
@@ -73,25 +73,6 @@ pub enum PatternError {
         error: ReplacementError,
     },
 }
-
-impl From<LimitError> for PatternError {
-    fn from(error: LimitError) -> Self {
-        Self::Limit(error)
-    }
-}
-
-impl fmt::Display for PatternError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Limit(error) => error.fmt(f),
-            Self::Replacement { pattern, replacement, error } => {
-                write!(f, "Error replacing matches for regex `{pattern}` with `{replacement}`: `{error}`")
-            }
-        }
-    }
-}
-
-impl std::error::Error for PatternError {}
 
 impl Pattern<'_> {
     /// All matches from left to right; an empty literal is found before each character and at the end.

@@ -1,12 +1,11 @@
 //! Parts of a text.
 
-use std::fmt;
-
 use super::length;
 use crate::display::grouped;
 
 /// A character index out of range.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("Character index `{}` is out of range `{}`..`{}`.", grouped(*.index), grouped(*.first), grouped(*.last))]
 pub struct IndexError {
     /// The index.
     pub index: i64,
@@ -15,15 +14,6 @@ pub struct IndexError {
     /// The highest that would be right.
     pub last: i64,
 }
-
-impl fmt::Display for IndexError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let [index, first, last] = [self.index, self.first, self.last].map(grouped);
-        write!(f, "Character index `{index}` is out of range `{first}`..`{last}`.")
-    }
-}
-
-impl std::error::Error for IndexError {}
 
 /// The place in bytes of a code point index that is at most the length.
 fn byte_of(text: &str, index: usize) -> usize {
