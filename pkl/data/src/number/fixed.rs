@@ -1,7 +1,7 @@
 //! `toFixed`: decimals, rounded half to even.
 
 use super::Number;
-use super::text::{float_to_string, scientific};
+use super::text::{float_to_string, plain_decimal, scientific};
 
 /// A number with this many decimals.
 ///
@@ -88,22 +88,6 @@ fn predecessor(whole: &str) -> String {
         }
     }
     digits.into_iter().map(char::from).collect()
-}
-
-/// Digits without an exponent, and without a point if nothing follows it.
-fn plain_decimal(digits: &str, exponent: i32) -> String {
-    let Ok(whole) = usize::try_from(exponent + 1) else {
-        let zeros = usize::try_from(-exponent - 1).unwrap_or(0);
-        return format!("0.{}{digits}", "0".repeat(zeros));
-    };
-    if whole == 0 {
-        return format!("0.{digits}");
-    }
-    if digits.len() > whole {
-        let (whole, fraction) = digits.split_at(whole);
-        return format!("{whole}.{fraction}");
-    }
-    format!("{digits}{}", "0".repeat(whole - digits.len()))
 }
 
 #[cfg(test)]

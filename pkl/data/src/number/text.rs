@@ -24,7 +24,8 @@ pub fn float_to_string(value: f64) -> String {
     let (digits, exponent) = shortest_digits(magnitude);
     // Java uses an exponent below 10^-3 and from 10^7 on.
     let text = if (-3..7).contains(&exponent) {
-        positional(&digits, exponent)
+        let plain = plain_decimal(&digits, exponent);
+        if plain.contains('.') { plain } else { plain + ".0" }
     } else {
         let (first, rest) = digits.split_at(1);
         let rest = if rest.is_empty() { "0" } else { rest };
@@ -73,8 +74,8 @@ pub(super) fn scientific(text: &str) -> (String, i32) {
     (digits, exponent.parse().unwrap_or(0))
 }
 
-/// Digits with a point, at least one of them on either side.
-fn positional(digits: &str, exponent: i32) -> String {
+/// Digits without an exponent, and without a point if nothing follows it.
+pub(super) fn plain_decimal(digits: &str, exponent: i32) -> String {
     let Ok(whole) = usize::try_from(exponent + 1) else {
         let zeros = usize::try_from(-exponent - 1).unwrap_or(0);
         return format!("0.{}{digits}", "0".repeat(zeros));
@@ -86,7 +87,7 @@ fn positional(digits: &str, exponent: i32) -> String {
         let (whole, fraction) = digits.split_at(whole);
         return format!("{whole}.{fraction}");
     }
-    format!("{digits}{}.0", "0".repeat(whole - digits.len()))
+    format!("{digits}{}", "0".repeat(whole - digits.len()))
 }
 
 /// `Int.toRadixString`, for a radix of 2 to 36.

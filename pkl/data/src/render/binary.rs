@@ -4,7 +4,7 @@
 //! says what it is.
 
 use super::walk::{Step, Walk};
-use crate::error::{RenderError, RenderErrorCode};
+use crate::error::RenderError;
 use crate::tree::{ClassName, Member, Tree};
 use crate::units::Unit;
 
@@ -37,10 +37,10 @@ enum Code {
 /// # Errors
 /// If the output is longer than `max_bytes`, or the value holds a member that failed.
 pub fn value(value: &Tree, max_bytes: usize) -> Result<Vec<u8>, RenderError> {
-    let mut writer = Writer { out: Vec::new(), walk: Walk::new("pkl-binary", max_bytes), max_bytes };
+    let mut writer = Writer { out: Vec::new(), walk: Walk::new("pkl-binary", max_bytes) };
     writer.value(value)?;
     if writer.out.len() > max_bytes {
-        return Err(writer.too_long());
+        return Err(writer.walk.too_long());
     }
     Ok(writer.out)
 }
@@ -48,7 +48,6 @@ pub fn value(value: &Tree, max_bytes: usize) -> Result<Vec<u8>, RenderError> {
 struct Writer<'a> {
     out: Vec<u8>,
     walk: Walk<'a>,
-    max_bytes: usize,
 }
 
 impl<'a> Writer<'a> {
@@ -254,11 +253,6 @@ impl<'a> Writer<'a> {
     /// Writes the lowest `width` bytes of a number, big-endian.
     fn low_bytes(&mut self, number: u64, width: Width) {
         self.out.extend_from_slice(&number.to_be_bytes()[8 - width as usize..]);
-    }
-
-    fn too_long(&self) -> RenderError {
-        let message = format!("The pkl-binary output is longer than {} bytes.", self.max_bytes);
-        self.walk.error(RenderErrorCode::TooLong, message)
     }
 }
 

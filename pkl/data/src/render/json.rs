@@ -229,13 +229,13 @@ impl<'o> Writer<'o> {
         let omit = self.omits_nulls();
         for (key, value) in members.iter().filter(|(_, value)| !(omit && matches!(value, Tree::Null))) {
             match key.text() {
-                Some(KeyText::Text(text)) => self.key(&mut open, text),
-                Some(KeyText::Directive(text)) => {
+                Ok(KeyText::Text(text)) => self.key(&mut open, text),
+                Ok(KeyText::Directive(text)) => {
                     self.element(&mut open);
                     self.out.push_str(text);
                     self.colon();
                 }
-                None => return Err(key_error(walk, owner, *key)),
+                Err(key) => return Err(walk.unsupported_key(owner, key, KeyKind::NonString)),
             }
             walk.enter(key.step(), self.out.len())?;
             self.value(walk, value)?;
@@ -243,14 +243,6 @@ impl<'o> Writer<'o> {
         }
         self.close(open);
         Ok(())
-    }
-}
-
-/// The error for a key that is not a string.
-fn key_error(walk: &Walk<'_>, owner: &Tree, key: Key<'_>) -> RenderError {
-    match key {
-        Key::Entry(key) => walk.unsupported_key(owner, key, KeyKind::NonString),
-        Key::Property(name) => walk.unsupported_key(owner, &Tree::from(name), KeyKind::NonString),
     }
 }
 

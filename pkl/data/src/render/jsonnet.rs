@@ -135,14 +135,11 @@ impl<'a> Writer<'a> {
                 self.out.push(',');
             }
             self.start_line();
-            match (key.text(), key) {
-                (Some(KeyText::Text(text)), _) if is_identifier(text) => self.out.push_str(text),
-                (Some(KeyText::Text(text)), _) => self.string(text),
-                (Some(KeyText::Directive(text)), _) => self.out.push_str(text),
-                (None, Key::Entry(key)) => {
-                    return Err(self.walk.unsupported_key(owner, key, KeyKind::NonString));
-                }
-                (None, Key::Property(_)) => {}
+            match key.text() {
+                Ok(KeyText::Text(text)) if is_identifier(text) => self.out.push_str(text),
+                Ok(KeyText::Text(text)) => self.string(text),
+                Ok(KeyText::Directive(text)) => self.out.push_str(text),
+                Err(key) => return Err(self.walk.unsupported_key(owner, key, KeyKind::NonString)),
             }
             self.out.push_str(": ");
             self.walk.enter(key.step(), self.out.len())?;

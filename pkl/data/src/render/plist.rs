@@ -130,7 +130,7 @@ impl<'a> Writer<'a> {
 
     fn sequence(&mut self, items: &[&'a Tree]) -> Result<(), RenderError> {
         if items.is_empty() {
-            self.empty("<array/>");
+            self.tag("<array/>");
             return Ok(());
         }
         self.out.push_str("<array>\n");
@@ -142,7 +142,7 @@ impl<'a> Writer<'a> {
             self.walk.leave();
             self.out.push('\n');
         }
-        self.close("</array>");
+        self.tag("</array>");
         Ok(())
     }
 
@@ -150,7 +150,7 @@ impl<'a> Writer<'a> {
     fn members(&mut self, owner: &'a Tree, members: &[(Key<'a>, &'a Tree)]) -> Result<(), RenderError> {
         let mut shown = members.iter().filter(|(_, value)| !matches!(value, Tree::Null)).peekable();
         if members.is_empty() || (shown.peek().is_none() && !matches!(owner, Tree::Map(_))) {
-            self.empty("<dict/>");
+            self.tag("<dict/>");
             return Ok(());
         }
         // A map that holds nothing but nulls is closed, yet never opened.
@@ -161,13 +161,10 @@ impl<'a> Writer<'a> {
             self.out.push_str(&self.indent);
             self.out.push_str(&self.options.indent);
             self.out.push_str("<key>");
-            match (key.text(), key) {
-                (Some(KeyText::Text(text)), _) => push_escaped(&mut self.out, text),
-                (Some(KeyText::Directive(text)), _) => self.out.push_str(text),
-                (None, Key::Entry(key)) => {
-                    return Err(self.walk.unsupported_key(owner, key, KeyKind::NonString));
-                }
-                (None, Key::Property(_)) => {}
+            match key.text() {
+                Ok(KeyText::Text(text)) => push_escaped(&mut self.out, text),
+                Ok(KeyText::Directive(text)) => self.out.push_str(text),
+                Err(key) => return Err(self.walk.unsupported_key(owner, key, KeyKind::NonString)),
             }
             self.out.push_str("</key>\n");
             self.out.push_str(&self.indent);
@@ -177,7 +174,7 @@ impl<'a> Writer<'a> {
             self.walk.leave();
             self.out.push('\n');
         }
-        self.close("</dict>");
+        self.tag("</dict>");
         Ok(())
     }
 
@@ -189,13 +186,8 @@ impl<'a> Writer<'a> {
         Ok(())
     }
 
-    /// Writes the tag of an empty collection after a second indentation, as the official evaluator does.
-    fn empty(&mut self, tag: &str) {
-        self.out.push_str(&self.indent);
-        self.out.push_str(tag);
-    }
-
-    fn close(&mut self, tag: &str) {
+    /// Writes an indented tag. That of an empty collection is so indented twice, as by the official evaluator.
+    fn tag(&mut self, tag: &str) {
         self.out.push_str(&self.indent);
         self.out.push_str(tag);
     }

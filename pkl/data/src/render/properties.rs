@@ -147,12 +147,9 @@ impl<'a> Writer<'a> {
     /// Appends a key to the prefix, escaped unless it is a `RenderDirective`.
     fn push_key(&mut self, key: Key<'_>) {
         match key.text() {
-            Some(KeyText::Directive(text)) => self.prefix.push_str(text),
-            Some(KeyText::Text(text)) => self.escape_key(text),
-            None => {
-                let Key::Entry(key) = key else { return };
-                self.escape_key(&to_string(key));
-            }
+            Ok(KeyText::Directive(text)) => self.prefix.push_str(text),
+            Ok(KeyText::Text(text)) => self.escape_key(text),
+            Err(key) => self.escape_key(&to_string(key)),
         }
     }
 

@@ -31,12 +31,12 @@ impl<'a> Key<'a> {
         }
     }
 
-    /// The key's text, if it is one, and whether it is written as it is.
-    pub(super) fn text(self) -> Option<KeyText<'a>> {
+    /// The key's text, and whether it is written as it is. Any other key is the `Err`.
+    pub(super) fn text(self) -> Result<KeyText<'a>, &'a Tree> {
         match self {
-            Self::Property(name) => Some(KeyText::Text(name)),
-            Self::Entry(Tree::String(text)) => Some(KeyText::Text(text)),
-            Self::Entry(key) => key.render_directive().map(KeyText::Directive),
+            Self::Property(name) => Ok(KeyText::Text(name)),
+            Self::Entry(Tree::String(text)) => Ok(KeyText::Text(text)),
+            Self::Entry(key) => key.render_directive().map(KeyText::Directive).ok_or(key),
         }
     }
 }

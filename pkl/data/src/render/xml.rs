@@ -295,9 +295,9 @@ impl<'a> Writer<'a> {
         if let Some(element) = element(value) {
             return self.element(element, |writer| writer.elements_of(value));
         }
-        let name = match (key.text(), key) {
-            (Some(KeyText::Text(text) | KeyText::Directive(text)), _) | (None, Key::Property(text)) => text,
-            (None, Key::Entry(key)) => return Err(self.walk.unsupported_key(owner, key, KeyKind::NonString)),
+        let name = match key.text() {
+            Ok(KeyText::Text(text) | KeyText::Directive(text)) => text,
+            Err(key) => return Err(self.walk.unsupported_key(owner, key, KeyKind::NonString)),
         };
         let special = match value {
             Tree::Typed(typed) => special(typed),
@@ -307,7 +307,7 @@ impl<'a> Writer<'a> {
             return self.inline(inner);
         }
         // A key that is a `RenderDirective` is written verbatim, even if it is not a valid name.
-        if !matches!(key.text(), Some(KeyText::Directive(_))) {
+        if !matches!(key.text(), Ok(KeyText::Directive(_))) {
             self.check_name("element", name)?;
         }
         self.element_unchecked(

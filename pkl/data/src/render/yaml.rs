@@ -224,13 +224,13 @@ impl<'a> Writer<'a> {
 
     /// A key; one of several lines or very long is introduced by `?`, with its colon on the next line.
     fn key(&mut self, owner: &Tree, key: Key<'_>, indent: usize) -> Result<(), RenderError> {
-        let text = match (key.text(), key) {
-            (Some(KeyText::Directive(text)), _) => {
+        let text = match key.text() {
+            Ok(KeyText::Directive(text)) => {
                 self.out.push_str(text);
                 return Ok(());
             }
-            (Some(KeyText::Text(text)), _) | (None, Key::Property(text)) => text,
-            (None, Key::Entry(key)) => return self.scalar_key(owner, key),
+            Ok(KeyText::Text(text)) => text,
+            Err(key) => return self.scalar_key(owner, key),
         };
         let style = scalar::key_style(text, self.options.mode);
         let start = self.out.len();
