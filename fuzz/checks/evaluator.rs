@@ -15,9 +15,6 @@ pub fn check(data: &[u8]) {
             assert!(frame.place.line > 0 && frame.place.column > 0, "a place is in the text");
         }
     }
-    // What can't be evaluated is a node of its own, and all the rest is there.
-    let _ended = evaluator.session(&module, |session| {
-        let module = session.module();
-        session.export_collecting(module)
-    });
+    // The module itself is evaluated too, whatever its `output` says.
+    let _ended = evaluator.evaluate_module(&module);
 }

@@ -124,7 +124,6 @@ impl<'de> de::Deserializer<'de> for Value<'_> {
             Tree::Dynamic(members) => dynamic(members, visitor),
             Tree::Class(name) | Tree::TypeAlias(name) => visitor.visit_string(name.to_string()),
             Tree::Function { .. } => Err(de::Error::custom("a function has no Rust value")),
-            Tree::Error(error) => Err(de::Error::custom(&error.message)),
         }
     }
 

@@ -7,13 +7,12 @@ mod refusal;
 pub(crate) use refusal::Refusal;
 
 use pkl_data::error::RenderError;
-use pkl_data::tree::{ClassName, ErrorNode, IntSeq, MAX_DEPTH, Member, SourcePosition, Tree, Typed};
+use pkl_data::tree::{ClassName, IntSeq, MAX_DEPTH, Member, Tree, Typed};
 use pkl_parser::Symbol;
 use std::sync::Arc;
 
 use crate::convert::{Converters, Step};
 use crate::error::{ErrorCode, Failure, Raised, Result};
-use crate::evaluator::{resolve_error, source_place};
 use crate::heap::Heap;
 use crate::value::{ObjectId, Value};
 use crate::vm::amend::ObjectKind;
@@ -21,18 +20,8 @@ use crate::vm::iterate::MemberKey;
 use crate::vm::{MemberRef, Vm};
 use refusal::may_be_refused;
 
-/// The treatment of a member that fails to evaluate.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Export {
-    /// It fails too.
-    Strict,
-    /// It goes on, with an error node in the member's place.
-    Collecting,
-}
-
 /// Walks a value recursively to build its tree, and tracks the path from the root for converters and errors.
 pub(crate) struct Exporter<'r> {
-    mode: Export,
     converters: Option<Converters>,
     /// The renderer, for the annotations that convert properties.
     pub(crate) renderer: Option<Value>,
@@ -46,9 +35,8 @@ pub(crate) struct Exporter<'r> {
 }
 
 impl Exporter<'_> {
-    pub(crate) fn new(mode: Export, converters: Option<Converters>) -> Self {
+    pub(crate) fn new(converters: Option<Converters>) -> Self {
         Self {
-            mode,
             converters,
             renderer: None,
             refusal: None,
@@ -155,25 +143,17 @@ impl Exporter<'_> {
         tree
     }
 
-    /// Exports the converted member at the end of the path, and pops that step. When errors are collected, a failure
-    /// other than an exceeded limit becomes an error node.
+    /// Exports the converted member at the end of the path, and pops that step.
     fn converted_member(
         &mut self,
         vm: &mut Vm<'_>,
         owner: Option<ObjectId>,
         converted: Result<Value>,
     ) -> Result<Tree> {
-        let depth = self.depth;
         let result = converted.and_then(|converted| self.export_converted(vm, converted));
         let result = result.map_err(|error| self.with_path_hint(vm, owner, error));
         self.path.pop();
-        match result {
-            Err(error) if self.mode == Export::Collecting && error.code != ErrorCode::LimitExceeded => {
-                self.depth = depth;
-                Ok(error_node(vm, error))
-            }
-            result => result,
-        }
+        result
     }
 
     /// Adds the rendered path as a hint to an error about an undefined property of `owner`.
@@ -181,7 +161,6 @@ impl Exporter<'_> {
     fn with_path_hint(&self, vm: &mut Vm<'_>, owner: Option<ObjectId>, mut error: Failure) -> Failure {
         if error.code == ErrorCode::UndefinedValue
             && error.hint.is_none()
-            && self.mode == Export::Strict
             && let Some((object, name)) = error.undefined
             && owner.is_some_and(|owner| vm.is_or_views(owner, object))
         {
@@ -304,8 +283,8 @@ impl Exporter<'_> {
         let converted = value.and_then(|value| self.converted(vm, value));
         let exported = match converted {
             // The value's error is reported below, so a placeholder does for the key.
-            Err(_) if self.mode == Export::Strict => Ok(Tree::Null),
-            _ => self.key(vm, owner, converted_key, converted.as_ref().ok().copied()),
+            Err(_) => Ok(Tree::Null),
+            Ok(value) => self.key(vm, owner, converted_key, Some(value)),
         };
         match exported {
             Ok(exported) => Ok((exported, self.converted_member(vm, object, converted)?)),
@@ -382,9 +361,7 @@ impl Exporter<'_> {
         let mut entries = Vec::with_capacity(room(ObjectKind::Mapping));
         let mut elements = Vec::with_capacity(room(ObjectKind::Listing));
         let mut members = Vec::with_capacity(room(ObjectKind::Dynamic));
-        if self.mode == Export::Strict {
-            self.force_members(vm, object, &listed)?;
-        }
+        self.force_members(vm, object, &listed)?;
         // Refuse what the format cannot represent before descending into any member.
         self.check_inline(vm, object)?;
         if kind == ObjectKind::Listing && self.refuses_lists {
@@ -443,16 +420,4 @@ impl Exporter<'_> {
             ObjectKind::Typed => Tree::Typed(Box::new(Typed { class: vm.class_name_of(class), properties })),
         })
     }
-}
-
-/// The node that replaces a failed member, placed at the innermost frame outside the standard library.
-fn error_node(vm: &Vm<'_>, failure: Failure) -> Tree {
-    let user = failure.frames.iter().find(|frame| !vm.store.module(frame.module).uri.starts_with("pkl:"));
-    let place = user.map(|frame| source_place(vm.store, frame.module, frame.span));
-    let error = resolve_error(vm.store, failure);
-    Tree::Error(Box::new(ErrorNode {
-        code: error.code.as_str().into(),
-        message: error.message.into(),
-        place: place.map(|place| SourcePosition { uri: place.uri, line: place.line, column: place.column }),
-    }))
 }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use crate::detail::DetailedError;
 use crate::error::{Error, ErrorCode, Failure, Raised, SourcePlace};
 use crate::evaluator::{resolve_error, source_place};
-use crate::export::{Export, Exporter};
+use crate::export::Exporter;
 use crate::heap::PropertyKey;
 use crate::value::{ModuleId, ObjectId, Value};
 use crate::vm::Vm;
@@ -176,15 +176,7 @@ impl<'s, 'ir, E: From<DetailedError>> Session<'s, 'ir, E> {
     /// # Errors
     /// The first member that can't be evaluated.
     pub fn export(&mut self, value: Handle) -> Result<Tree, E> {
-        self.attempt(|vm| Exporter::new(Export::Strict, None).export(vm, value.0))
-    }
-
-    /// A value as an owned tree in which each member that fails is an error node.
-    ///
-    /// # Errors
-    /// If a limit of the evaluation is reached.
-    pub fn export_collecting(&mut self, value: Handle) -> Result<Tree, E> {
-        self.attempt(|vm| Exporter::new(Export::Collecting, None).export(vm, value.0))
+        self.attempt(|vm| Exporter::new(None).export(vm, value.0))
     }
 
     /// A value as an interpolation shows it.

@@ -109,11 +109,7 @@ impl Writer {
                 self.call("Map", entries.iter().flat_map(|(key, value)| [key, value]), Self::value);
             }
             Tree::Class(name) | Tree::TypeAlias(name) => self.out.push_str(&name.to_string()),
-            Tree::Error(error) => {
-                self.out.push_str("throw(");
-                self.out.push_str(&literal::plain(&error.message));
-                self.out.push(')');
-            }
+
             Tree::Listing(_)
             | Tree::Mapping(_)
             | Tree::Dynamic(_)

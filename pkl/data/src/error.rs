@@ -29,28 +29,11 @@ pub enum RenderErrorCode {
     MixedMembers,
     /// A name that the format doesn't allow.
     InvalidName,
-    /// A member that failed to evaluate.
-    FailedMember,
+
     /// Deeper than [`MAX_DEPTH`](crate::tree::MAX_DEPTH).
     TooDeep,
     /// Longer than the host allows.
     TooLong,
-}
-
-impl RenderErrorCode {
-    /// The code's stable name.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::UnsupportedValue => "render-unsupported-value",
-            Self::UnsupportedDocument => "render-unsupported-document",
-            Self::UnsupportedKey => "render-unsupported-key",
-            Self::MixedMembers => "render-mixed-members",
-            Self::InvalidName => "render-invalid-name",
-            Self::FailedMember => "render-failed-member",
-            Self::TooDeep => "render-too-deep",
-            Self::TooLong => "render-too-long",
-        }
-    }
 }
 
 /// One step from a value to one of its members.

@@ -59,8 +59,6 @@ pub enum Tree {
         /// How many parameters it takes.
         parameters: usize,
     },
-    /// A member that failed, where the export collects errors instead of stopping at the first.
-    Error(Box<ErrorNode>),
 }
 
 /// `IntSeq(start, end).step(step)`.
@@ -191,32 +189,6 @@ impl fmt::Display for ClassName {
     }
 }
 
-/// The placeholder for a member that failed to evaluate.
-#[derive(Clone, Debug, PartialEq)]
-pub struct ErrorNode {
-    /// The error's code, as of the evaluator.
-    pub code: Arc<str>,
-    /// The error's message.
-    pub message: Arc<str>,
-    /// Where the failing member is defined.
-    pub place: Option<SourcePosition>,
-}
-
-// The earlier name.
-#[doc(no_inline)]
-pub use self::SourcePosition as Place;
-
-/// A position in a source: line and column count from one, the column in code points.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct SourcePosition {
-    /// The URI of the module.
-    pub uri: Arc<str>,
-    /// The line.
-    pub line: u32,
-    /// The column.
-    pub column: u32,
-}
-
 impl Tree {
     /// A string value.
     pub fn string(text: impl Into<Arc<str>>) -> Self {
@@ -247,7 +219,6 @@ impl Tree {
             Self::Class(_) => "Class".to_owned(),
             Self::TypeAlias(_) => "TypeAlias".to_owned(),
             Self::Function { parameters } => format!("Function{parameters}"),
-            Self::Error(_) => "Error".to_owned(),
         }
     }
 

@@ -249,8 +249,7 @@ fn metadata_json(tree: &Tree, module_uri: &str) -> serde_json::Value {
         | Tree::Regex(_)
         | Tree::Class(_)
         | Tree::TypeAlias(_)
-        | Tree::Function { .. }
-        | Tree::Error(_) => Value::Null,
+        | Tree::Function { .. } => Value::Null,
     }
 }
 

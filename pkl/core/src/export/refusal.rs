@@ -4,7 +4,7 @@
 use pkl_data::error::{PathStep, RenderError, RenderErrorCode};
 use pkl_data::tree::{Member, Tree, Typed};
 
-use super::{Export, Exporter};
+use super::Exporter;
 use crate::convert::{Converters, Step};
 use crate::error::{ErrorCode, Failure, Raised, Result};
 use crate::heap::PropertyKey;
@@ -24,7 +24,7 @@ impl<'r> Exporter<'r> {
     /// Creates a strict exporter that applies a format's rules.
     pub(crate) fn refusing(converters: Option<Converters>, refusal: Refusal<'r>) -> Self {
         let refuses_lists = refused_member(&refusal, Tree::Listing(Vec::new())).is_some();
-        Self { refusal: Some(refusal), refuses_lists, ..Self::new(Export::Strict, converters) }
+        Self { refusal: Some(refusal), refuses_lists, ..Self::new(converters) }
     }
 
     /// Prefixes the current path to a renderer's error, stores it in `refused`, and returns the failure to raise.
@@ -34,7 +34,7 @@ impl<'r> Exporter<'r> {
             error.path.push(match step {
                 Step::Property(name) => PathStep::Property(vm.text_of(name)),
                 Step::Element(index) => PathStep::Element(index as usize),
-                Step::Entry(key) => PathStep::Entry(Exporter::new(Export::Strict, None).export(vm, key)?),
+                Step::Entry(key) => PathStep::Entry(Exporter::new(None).export(vm, key)?),
             });
         }
         error.path.extend(below);
@@ -226,6 +226,6 @@ fn without_members(vm: &mut Vm<'_>, value: Value) -> Result<Tree> {
                 }
             }
         }
-        scalar => Exporter::new(Export::Strict, None).tree(vm, scalar)?,
+        scalar => Exporter::new(None).tree(vm, scalar)?,
     })
 }

@@ -7,7 +7,7 @@ use pkl_data::tree::Tree;
 use super::Table;
 use crate::convert::Converters;
 use crate::error::{ErrorCode, Failure, Raised, Result};
-use crate::export::{Export, Exporter, Refusal};
+use crate::export::{Exporter, Refusal};
 use crate::heap::PropertyKey;
 use crate::ir::Member;
 use crate::value::{ObjectId, Value};
@@ -95,7 +95,7 @@ fn written_json<'o>(
 /// A value as a tree, converted as `renderer` says.
 pub(crate) fn converted(vm: &mut Vm<'_>, renderer: Value, value: Value) -> Result<Tree> {
     let converters = Converters::of_renderer(vm, renderer)?;
-    let mut exporter = Exporter::new(Export::Strict, converters);
+    let mut exporter = Exporter::new(converters);
     exporter.renderer = Some(renderer);
     exporter.export(vm, value)
 }
@@ -232,7 +232,7 @@ fn properties_options(vm: &mut Vm<'_>, this: Value) -> Result<properties::Option
 fn xml_options(vm: &mut Vm<'_>, this: Value) -> Result<xml::Options> {
     let name = vm.store.symbol("rootElementAttributes");
     let attributes = vm.read_property(this, name)?;
-    let root_element_attributes = match Exporter::new(Export::Strict, None).export(vm, attributes)? {
+    let root_element_attributes = match Exporter::new(None).export(vm, attributes)? {
         Tree::Mapping(entries) => entries,
         _ => Vec::new(),
     };

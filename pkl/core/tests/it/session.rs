@@ -1,4 +1,4 @@
-//! The session API: values as handles, places, and the collecting export.
+//! The session API: values as handles, and places.
 
 use pkl_core::reader::{Allowed, FileReader, file_uri};
 use pkl_core::{Error, Evaluator, Limits, ModuleSource, Session};
@@ -68,20 +68,6 @@ fn a_place_is_that_of_the_last_amendment() {
     assert_eq!(name.place.line, 9);
     assert_eq!(name.overridden.iter().map(|place| place.line).collect::<Vec<_>>(), [6, 2]);
     assert_eq!(age.expect("the age has a place").place.line, 3);
-}
-
-#[test]
-fn a_collecting_export_goes_on_after_an_error() {
-    let tree = with("a = 1\nb {\n  c = throw(\"no\")\n  d = 2\n}", |session| {
-        let module = session.module();
-        session.export_collecting(module)
-    });
-    let Tree::Typed(module) = tree else { panic!("a module is an object") };
-    let Some(Tree::Dynamic(members)) = module.property("b") else { panic!("b is an object") };
-    let Tree::Error(error) = members[0].value() else { panic!("c failed") };
-    assert_eq!((&*error.code, &*error.message), ("thrown", "no"));
-    assert_eq!(error.place.as_ref().map(|place| place.line), Some(3));
-    assert_eq!(members[1].value(), &Tree::Int(2));
 }
 
 /// A network in which there is one host.

@@ -35,7 +35,7 @@ enum Code {
 /// `renderValue` and `renderDocument`, which are the same.
 ///
 /// # Errors
-/// If the output is longer than `max_bytes`, or the value holds a member that failed.
+/// If the output is longer than `max_bytes`, or the value is nested too deeply.
 pub fn value(value: &Tree, max_bytes: usize) -> Result<Vec<u8>, RenderError> {
     let mut writer = Writer { out: Vec::new(), walk: Walk::new("pkl-binary", max_bytes) };
     writer.value(value)?;
@@ -110,7 +110,6 @@ impl<'a> Writer<'a> {
             Tree::Class(name) => self.name(Code::Class, name),
             Tree::TypeAlias(name) => self.name(Code::TypeAlias, name),
             Tree::Function { .. } => self.begin(Code::Function, 1),
-            Tree::Error(_) => return Err(self.walk.unsupported(value)),
         }
         Ok(())
     }

@@ -228,7 +228,7 @@ impl<'a> Writer<'a> {
             Tree::Set(items) => self.call("Set", items.iter())?,
             Tree::Map(entries) => self.call("Map", entries.iter().flat_map(|(key, value)| [key, value]))?,
             Tree::Typed(_) => self.out.push_str(value.render_directive().unwrap_or_default()),
-            Tree::Class(_) | Tree::TypeAlias(_) | Tree::Function { .. } | Tree::Error(_) => {
+            Tree::Class(_) | Tree::TypeAlias(_) | Tree::Function { .. } => {
                 return Err(self.walk.unsupported(value));
             }
             scalar => self.out.push_str(&crate::display::one_line(scalar)),

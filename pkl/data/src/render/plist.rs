@@ -56,7 +56,7 @@ pub fn document(value: &Tree, options: &Options) -> Result<String, RenderError> 
             | Tree::Set(_)
             | Tree::Map(_)
     );
-    if matches!(value, Tree::Function { .. } | Tree::Error(_)) {
+    if matches!(value, Tree::Function { .. }) {
         return Err(writer.walk.unsupported(value));
     }
     if !is_document {

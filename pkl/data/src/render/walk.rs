@@ -80,11 +80,8 @@ impl<'a> Walk<'a> {
         RenderError { code, message, hint: None, path: path.collect() }
     }
 
-    /// The error for a value that the format cannot represent. An error node gives its own message.
+    /// The error for a value that the format cannot represent.
     pub(super) fn unsupported(&self, value: &Tree) -> RenderError {
-        if let Tree::Error(error) = value {
-            return self.error(RenderErrorCode::FailedMember, error.message.to_string());
-        }
         self.unsupported_as(&value.class_name(), &excerpt(value))
     }
 

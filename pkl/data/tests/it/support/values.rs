@@ -334,6 +334,5 @@ pub(crate) fn source(value: &Tree) -> String {
         }
         Tree::Class(name) | Tree::TypeAlias(name) => name.name.to_string(),
         Tree::Function { .. } => "(x) -> x".into(),
-        Tree::Error(_) => "throw(\"\")".into(),
     }
 }
