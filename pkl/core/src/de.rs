@@ -114,10 +114,7 @@ impl<'de> de::Deserializer<'de> for Value<'_> {
                 let mut items = SeqDeserializer::new([&pair.0, &pair.1].into_iter().map(Value));
                 visitor.visit_seq(&mut items)
             }
-            Tree::IntSeq(seq) => {
-                let numbers = crate::heap::IntSeq { start: seq.start, end: seq.end, step: seq.step };
-                visitor.visit_seq(SeqDeserializer::new(numbers.iter()))
-            }
+            Tree::IntSeq(numbers) => visitor.visit_seq(SeqDeserializer::new(numbers.iter())),
             Tree::List(items) | Tree::Set(items) | Tree::Listing(items) => sequence(items, visitor),
             Tree::Map(entries) | Tree::Mapping(entries) => map(entries.iter().map(keyed), visitor),
             Tree::Typed(typed) => map(typed.properties.iter().map(property), visitor),

@@ -7,7 +7,7 @@ mod refusal;
 pub(crate) use refusal::Refusal;
 
 use pkl_data::error::RenderError;
-use pkl_data::tree::{ClassName, IntSeq, MAX_DEPTH, Member, Tree, Typed};
+use pkl_data::tree::{ClassName, MAX_DEPTH, Member, Tree, Typed};
 use pkl_parser::Symbol;
 use std::sync::Arc;
 
@@ -208,10 +208,7 @@ impl Exporter<'_> {
             Value::Duration(id) => Tree::Duration(*vm.heap.duration(id)),
             Value::DataSize(id) => Tree::DataSize(*vm.heap.data_size(id)),
             Value::Regex(id) => Tree::Regex(vm.heap.regex(id).pattern().into()),
-            Value::IntSeq(id) => {
-                let sequence = *vm.heap.int_seq(id);
-                Tree::IntSeq(IntSeq { start: sequence.start, end: sequence.end, step: sequence.step })
-            }
+            Value::IntSeq(id) => Tree::IntSeq(*vm.heap.int_seq(id)),
             Value::Pair(id) => {
                 let (first, second) = *vm.heap.pair(id);
                 // Its parts are not converted, only what is in them.

@@ -72,6 +72,41 @@ pub struct IntSeq {
     pub step: i64,
 }
 
+impl IntSeq {
+    /// How many numbers there are.
+    pub fn len(self) -> usize {
+        let start = i128::from(self.start);
+        let end = i128::from(self.end);
+        let step = i128::from(self.step);
+        let count =
+            if step > 0 { (end - start).div_euclid(step) + 1 } else { (start - end).div_euclid(-step) + 1 };
+        usize::try_from(count.max(0)).unwrap_or(usize::MAX)
+    }
+
+    /// Whether there are none.
+    pub fn is_empty(self) -> bool {
+        self.len() == 0
+    }
+
+    /// The key by which sequences are compared: first number, step and count. Those without numbers are
+    /// all equal; those of a single number still differ by their steps.
+    pub fn identity(self) -> Option<(i64, i64, usize)> {
+        let count = self.len();
+        (count > 0).then_some((self.start, self.step, count))
+    }
+
+    /// The numbers in order.
+    pub fn iter(self) -> impl Iterator<Item = i64> {
+        let mut next = Some(self.start);
+        std::iter::from_fn(move || {
+            let current = next?;
+            let inside = if self.step > 0 { current <= self.end } else { current >= self.end };
+            next = if inside { current.checked_add(self.step) } else { None };
+            inside.then_some(current)
+        })
+    }
+}
+
 impl fmt::Display for IntSeq {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "IntSeq({}, {})", self.start, self.end)?;

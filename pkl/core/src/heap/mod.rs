@@ -22,6 +22,7 @@ pub(crate) use properties::{ClassProperty, Properties};
 pub(crate) use shapes::{PropertyKey, Shapes};
 
 use arena::{Arena, Run, Runs};
+use pkl_data::tree::IntSeq;
 use pkl_data::units::{DataSize, Duration};
 
 use rustc_hash::FxHashMap;
@@ -37,47 +38,6 @@ use crate::value::{
 struct Env {
     parent: Option<EnvId>,
     values: Run,
-}
-
-/// `IntSeq(start, end).step(step)`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct IntSeq {
-    /// The first number.
-    pub start: i64,
-    /// The bound, inclusive.
-    pub end: i64,
-    /// The distance between two numbers; never zero.
-    pub step: i64,
-}
-
-impl IntSeq {
-    /// How many numbers there are.
-    pub(crate) fn len(self) -> usize {
-        let start = i128::from(self.start);
-        let end = i128::from(self.end);
-        let step = i128::from(self.step);
-        let count =
-            if step > 0 { (end - start).div_euclid(step) + 1 } else { (start - end).div_euclid(-step) + 1 };
-        usize::try_from(count.max(0)).unwrap_or(usize::MAX)
-    }
-
-    /// The key by which sequences are compared: first number, step and count. Those without numbers are
-    /// all equal; those of a single number still differ by their steps.
-    pub(crate) fn identity(self) -> Option<(i64, i64, usize)> {
-        let count = self.len();
-        (count > 0).then_some((self.start, self.step, count))
-    }
-
-    /// The numbers in order.
-    pub(crate) fn iter(self) -> impl Iterator<Item = i64> {
-        let mut next = Some(self.start);
-        std::iter::from_fn(move || {
-            let current = next?;
-            let inside = if self.step > 0 { current <= self.end } else { current >= self.end };
-            next = if inside { current.checked_add(self.step) } else { None };
-            inside.then_some(current)
-        })
-    }
 }
 
 /// A regular expression.

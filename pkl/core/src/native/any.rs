@@ -1,9 +1,10 @@
 //! `Any`, and the functions of the base module itself.
 //! A function listed in a table implements that Pkl member, given the receiver `this` and type-checked arguments.
 
+use pkl_data::tree::IntSeq;
+
 use super::{Table, args};
 use crate::error::Result;
-use crate::heap::IntSeq;
 use crate::value::Value;
 use crate::vm::Vm;
 

@@ -2,11 +2,11 @@
 //! already checked the declared types.
 
 use crate::error::{ErrorCode, Raised, Result};
-use crate::heap::IntSeq;
 use crate::value::{ClassId, ListId, MapId, ObjectId, SetId, Value};
 use crate::vm::Vm;
 pub(crate) use pkl_data::display::grouped;
 use pkl_data::number::Number;
+use pkl_data::tree::IntSeq;
 
 macro_rules! take {
     ($($(#[$doc:meta])* $name:ident: $variant:ident => $ty:ty),* $(,)?) => {$(

@@ -103,13 +103,7 @@ impl Writer {
                 let tree = pkl_data::tree::Tree::Regex(vm.heap.regex(id).pattern().into());
                 self.out.push_str(&pkl_data::display::one_line(&tree));
             }
-            Value::IntSeq(id) => {
-                let sequence = *vm.heap.int_seq(id);
-                let _infallible = write!(self.out, "IntSeq({}, {})", sequence.start, sequence.end);
-                if sequence.step != 1 {
-                    let _infallible = write!(self.out, ".step({})", sequence.step);
-                }
-            }
+            Value::IntSeq(id) => self.out.push_str(&vm.heap.int_seq(id).to_string()),
             Value::Bytes(id) => {
                 let shown: Vec<String> = vm.heap.bytes_of(id).iter().map(u8::to_string).collect();
                 let _infallible = write!(self.out, "Bytes({})", shown.join(", "));
