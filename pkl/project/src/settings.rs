@@ -1,6 +1,7 @@
 //! A project's `evaluatorSettings`, which control how its modules are evaluated.
 
 use indexmap::IndexMap;
+use pkl_data::units::{Amount, DurationUnit, Unit as _};
 use serde::Deserialize;
 use std::time::Duration;
 
@@ -87,16 +88,7 @@ pub struct Time {
 impl Time {
     /// The duration, if it isn't negative.
     pub fn duration(&self) -> Option<Duration> {
-        let seconds = match self.unit.as_str() {
-            "ns" => 1e-9,
-            "us" => 1e-6,
-            "ms" => 1e-3,
-            "s" => 1.0,
-            "min" => 60.0,
-            "h" => 3600.0,
-            "d" => 86_400.0,
-            _ => return None,
-        };
-        Duration::try_from_secs_f64(self.value * seconds).ok()
+        let amount = Amount::new(self.value, DurationUnit::parse(&self.unit)?);
+        Duration::try_from_secs_f64(amount.value_in(DurationUnit::Seconds)).ok()
     }
 }

@@ -1,6 +1,6 @@
 //! Parses and formats the URIs of packages and of the files in them.
 
-use std::fmt::{self, Write as _};
+use std::fmt;
 use std::sync::Arc;
 
 use pkl_core::reader::percent_decode;
@@ -253,12 +253,7 @@ impl fmt::Display for CanonicalId {
 impl Sha256 {
     /// The hash of these bytes.
     pub fn digest(bytes: &[u8]) -> Self {
-        use sha2::Digest as _;
-        let mut text = String::with_capacity(64);
-        for byte in sha2::Sha256::digest(bytes) {
-            write!(text, "{byte:02x}").expect("a string takes everything");
-        }
-        Self(text)
+        Self(pkl_data::bytes::sha256(bytes))
     }
 
     /// Wraps a hash as it was written, without validating it.
