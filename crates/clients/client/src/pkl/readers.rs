@@ -3,7 +3,7 @@
 use crate::settings::effective::Effective;
 use crate::settings::environment;
 use pkl_core::EvaluatorBuilder;
-use pkl_external::{Command, ExternalModuleReader, ExternalResourceReader, Process};
+use pkl_external::{Command, ExternalReader, Process};
 use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::sync::Arc;
@@ -21,11 +21,10 @@ const INHERITED_VARIABLES: [&str; 9] =
 pub(super) fn add_to(mut builder: EvaluatorBuilder, settings: &Effective) -> EvaluatorBuilder {
     let mut processes = Processes { settings, running: BTreeMap::new() };
     for (scheme, command) in &settings.module_readers {
-        builder = builder.module_reader(ExternalModuleReader::new(scheme, processes.get_or_start(command)));
+        builder = builder.module_reader(ExternalReader::new(scheme, processes.get_or_start(command)));
     }
     for (scheme, command) in &settings.resource_readers {
-        builder =
-            builder.resource_reader(ExternalResourceReader::new(scheme, processes.get_or_start(command)));
+        builder = builder.resource_reader(ExternalReader::new(scheme, processes.get_or_start(command)));
     }
     builder
 }
