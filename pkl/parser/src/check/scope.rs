@@ -5,7 +5,7 @@ use rustc_hash::FxHashSet;
 use super::Checker;
 use crate::ast::{
     Ast, Body, BodyId, ClassMember, ExprId, ExprKind, Import, List, Module, ModuleMember, Name, ObjectMember,
-    ObjectMemberKind, Parameter, StringPart, StringPartKind, TypeParameter, UnaryOp,
+    ObjectMemberKind, Parameter, TypeParameter, UnaryOp,
 };
 use crate::{Diagnostic, DiagnosticCode, Span, Symbol, SyntaxDetail};
 
@@ -176,13 +176,7 @@ fn constant_key(ast: &Ast, mut key: ExprId) -> Option<ConstantKey<'_>> {
         ExprKind::Bool(value) => Some(ConstantKey::Bool(value)),
         ExprKind::Int(value) => Some(ConstantKey::Int(value)),
         ExprKind::Float(value) => Some(ConstantKey::Float(value.to_bits())),
-        ExprKind::String(string) => match &ast[ast[string].parts] {
-            [] => Some(ConstantKey::String("")),
-            [StringPart { kind: StringPartKind::Text(text), .. }] => {
-                Some(ConstantKey::String(ast.text(*text)))
-            }
-            _ => None,
-        },
+        ExprKind::String(string) => ast.constant(string).map(ConstantKey::String),
         ExprKind::Unary { op: UnaryOp::Negate, operand } => match ast[operand].kind {
             ExprKind::Int(value) => Some(ConstantKey::Int(value.wrapping_neg())),
             ExprKind::Float(value) => Some(ConstantKey::Float((-value).to_bits())),

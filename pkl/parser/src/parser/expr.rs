@@ -145,23 +145,9 @@ impl Parser<'_> {
     pub(super) fn args_on_line(&mut self) -> Option<List<ExprId>> {
         self.at_on_line(TokenKind::LeftParen).then(|| {
             self.bump();
-            self.args()
+            let args = self.items_in_parens(|parser| parser.expr(None));
+            self.ast.list(args)
         })
-    }
-
-    /// `args)`, after the opening parenthesis.
-    fn args(&mut self) -> List<ExprId> {
-        let mut args = Vec::new();
-        while !self.panicking && !self.at(TokenKind::RightParen) {
-            args.push(self.expr(None));
-            if !self.eat(TokenKind::Comma) {
-                break;
-            }
-        }
-        if !self.eat(TokenKind::RightParen) {
-            self.unexpected("`,` or `)`");
-        }
-        self.ast.list(args)
     }
 
     /// Reports an expression that can't have an amending body without parentheses.

@@ -195,25 +195,19 @@ impl Parser<'_> {
         if !self.eat(TokenKind::Less) {
             return List::EMPTY;
         }
-        let mut params = Vec::new();
-        loop {
-            let start = self.start();
-            let variance = if self.eat(TokenKind::In) {
-                Some(Variance::In)
-            } else {
-                self.eat(TokenKind::Out).then_some(Variance::Out)
-            };
-            if let Some(name) = self.name() {
-                params.push(TypeParameter { span: self.span_from(start), variance, name });
-            }
-            if !self.eat(TokenKind::Comma) || self.at(TokenKind::Greater) {
-                break;
-            }
-        }
-        if !self.eat(TokenKind::Greater) {
-            self.unexpected("`,` or `>`");
-        }
-        self.ast.list(params)
+        let params = self.items_until(TokenKind::Greater, Self::type_parameter);
+        self.ast.list(params.into_iter().flatten())
+    }
+
+    fn type_parameter(&mut self) -> Option<TypeParameter> {
+        let start = self.start();
+        let variance = if self.eat(TokenKind::In) {
+            Some(Variance::In)
+        } else {
+            self.eat(TokenKind::Out).then_some(Variance::Out)
+        };
+        let name = self.name()?;
+        Some(TypeParameter { span: self.span_from(start), variance, name })
     }
 }
 

@@ -160,6 +160,37 @@ impl<'s> Parser<'s> {
         found
     }
 
+    /// Parses one or more items with commas between them and perhaps after them, and then the token `close`.
+    #[inline]
+    fn items_until<T>(&mut self, close: TokenKind, mut item: impl FnMut(&mut Self) -> T) -> Vec<T> {
+        let mut items = Vec::new();
+        loop {
+            items.push(item(self));
+            if !self.eat(TokenKind::Comma) || self.at(close) {
+                break;
+            }
+        }
+        self.close_list(close);
+        items
+    }
+
+    /// Like [`items_until`](Self::items_until) for `)`, but there may be no item.
+    #[inline]
+    fn items_in_parens<T>(&mut self, item: impl FnMut(&mut Self) -> T) -> Vec<T> {
+        if self.panicking || self.at(TokenKind::RightParen) {
+            self.close_list(TokenKind::RightParen);
+            return Vec::new();
+        }
+        self.items_until(TokenKind::RightParen, item)
+    }
+
+    /// Consumes the token that ends a list with commas.
+    fn close_list(&mut self, close: TokenKind) {
+        if !self.eat(close) {
+            self.unexpected(&format!("`,` or `{}`", close.text().unwrap_or_default()));
+        }
+    }
+
     fn expect_end(&mut self) {
         if !self.at(TokenKind::End) {
             self.unexpected("`EOF`");

@@ -76,9 +76,7 @@ impl Parser<'_> {
         while self.eat(TokenKind::Comma) && !self.at(TokenKind::Arrow) {
             params.push(self.parameter());
         }
-        if !self.eat(TokenKind::Arrow) {
-            self.unexpected("`,` or `->`");
-        }
+        self.close_list(TokenKind::Arrow);
         Start::Parameters(self.ast.list(params))
     }
 
@@ -209,9 +207,7 @@ impl Parser<'_> {
     /// Parses `when (condition) { … }`, with an optional `else { … }`.
     fn when(&mut self) -> ObjectMemberKind {
         self.bump();
-        self.expect(TokenKind::LeftParen);
-        let condition = self.expr(Some("`)`"));
-        self.expect(TokenKind::RightParen);
+        let condition = self.in_parens();
         let then = self.generator_body();
         let otherwise = self.eat(TokenKind::Else).then(|| self.generator_body());
         ObjectMemberKind::When { condition, then, otherwise }

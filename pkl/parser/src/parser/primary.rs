@@ -29,7 +29,7 @@ impl Parser<'_> {
             K::Module => self.keyword(ExprKind::Module),
             K::Super => self.super_access(),
             K::LeftParen if self.function_follows() => self.function(),
-            K::LeftParen => self.in_parens(ExprKind::Parenthesized),
+            K::LeftParen => ExprKind::Parenthesized(self.in_parens()),
             K::New => self.new_object(),
             K::If => self.if_expr(expected),
             K::Let => self.let_expr(),
@@ -99,18 +99,18 @@ impl Parser<'_> {
         ExprKind::SuperSubscript(self.subscript())
     }
 
-    /// `(expr)`
-    fn in_parens(&mut self, kind: impl FnOnce(ExprId) -> ExprKind) -> ExprKind {
+    /// Parses `(expression)`.
+    pub(super) fn in_parens(&mut self) -> ExprId {
         self.expect(TokenKind::LeftParen);
         let inner = self.expr(Some("`)`"));
         self.expect(TokenKind::RightParen);
-        kind(inner)
+        inner
     }
 
     /// `keyword(expr)`
     fn keyword_call(&mut self, kind: impl FnOnce(ExprId) -> ExprKind) -> ExprKind {
         self.bump();
-        self.in_parens(kind)
+        kind(self.in_parens())
     }
 
     /// Parses `import("uri")`, or `import*("pattern")` if `glob`.
@@ -131,9 +131,7 @@ impl Parser<'_> {
 
     fn if_expr(&mut self, expected: Option<&str>) -> ExprKind {
         self.bump();
-        self.expect(TokenKind::LeftParen);
-        let condition = self.expr(Some("`)`"));
-        self.expect(TokenKind::RightParen);
+        let condition = self.in_parens();
         let then = self.expr(Some("`else`"));
         self.expect(TokenKind::Else);
         let otherwise = self.expr(expected);
@@ -176,16 +174,7 @@ impl Parser<'_> {
     /// `(a, b: T)`
     pub(super) fn parameters_in_parens(&mut self) -> List<Parameter> {
         self.expect(TokenKind::LeftParen);
-        let mut params = Vec::new();
-        while !self.panicking && !self.at(TokenKind::RightParen) {
-            params.push(self.parameter());
-            if !self.eat(TokenKind::Comma) {
-                break;
-            }
-        }
-        if !self.eat(TokenKind::RightParen) {
-            self.unexpected("`,` or `)`");
-        }
+        let params = self.items_in_parens(Self::parameter);
         self.ast.list(params)
     }
 

@@ -79,16 +79,7 @@ impl Parser<'_> {
     /// `(e, f)` after a type.
     fn constraints(&mut self, base: TypeId) -> TypeKind {
         self.bump();
-        let mut constraints = Vec::new();
-        loop {
-            constraints.push(self.expr(Some("`)`")));
-            if !self.eat(TokenKind::Comma) || self.at(TokenKind::RightParen) {
-                break;
-            }
-        }
-        if !self.eat(TokenKind::RightParen) {
-            self.unexpected("`,` or `)`");
-        }
+        let constraints = self.items_until(TokenKind::RightParen, |parser| parser.expr(Some("`)`")));
         TypeKind::Constrained { base, constraints: self.ast.list(constraints) }
     }
 
@@ -136,16 +127,7 @@ impl Parser<'_> {
         if !self.eat(TokenKind::Less) {
             return List::EMPTY;
         }
-        let mut args = Vec::new();
-        loop {
-            args.push(self.ty("a type"));
-            if !self.eat(TokenKind::Comma) || self.at(TokenKind::Greater) {
-                break;
-            }
-        }
-        if !self.eat(TokenKind::Greater) {
-            self.unexpected("`,` or `>`");
-        }
+        let args = self.items_until(TokenKind::Greater, |parser| parser.ty("a type"));
         self.ast.list(args)
     }
 
@@ -166,9 +148,7 @@ impl Parser<'_> {
                 break;
             }
         }
-        if !self.eat(TokenKind::RightParen) {
-            self.unexpected("`,` or `)`");
-        }
+        self.close_list(TokenKind::RightParen);
         // One type without a comma or an arrow is merely in parentheses. Anything else must be a function type.
         match types[..] {
             [inner] if !has_comma && !self.at(TokenKind::Arrow) => TypeKind::Parenthesized(inner),
