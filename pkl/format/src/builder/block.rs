@@ -92,6 +92,17 @@ impl Builder<'_> {
         }
     }
 
+    /// The indented members of a class or object, with the gaps around them.
+    pub(super) fn block_members<T>(&mut self, block: Block, members: &[T], build: impl Fn(&mut Self, &T)) {
+        self.indent();
+        for (index, member) in members.iter().enumerate() {
+            self.block_gap(block, if index == 0 { GapPosition::First } else { GapPosition::Between });
+            build(self, member);
+        }
+        self.block_gap(block, if members.is_empty() { GapPosition::Only } else { GapPosition::Last });
+        self.dedent();
+    }
+
     /// Emits the separator directly before a member. `newlines` counts the source's line ends since `last`.
     fn before_member(
         &mut self,

@@ -79,7 +79,7 @@ impl Builder<'_> {
             ExprKind::If { .. } => self.conditional(id),
             ExprKind::Let { .. } => self.bindings(id),
             ExprKind::Function { params, body } => self.function(params, body),
-            ExprKind::Parenthesized(inner) => self.in_parens(inner),
+            ExprKind::Parenthesized(inner) => self.in_parens(|builder| builder.expr(inner)),
             ExprKind::New { ty, body } => {
                 self.emit_token();
                 if let Some(ty) = ty {
@@ -97,7 +97,7 @@ impl Builder<'_> {
             ExprKind::Throw(inner) | ExprKind::Trace(inner) | ExprKind::Read { uri: inner, .. } => {
                 self.emit_token();
                 self.tight_gap();
-                self.in_parens(inner);
+                self.in_parens(|builder| builder.expr(inner));
             }
             ExprKind::Import { uri, .. } => self.import_call(uri),
         }
@@ -131,12 +131,12 @@ impl Builder<'_> {
     }
 
     /// `(inner)`; the caller has emitted the gap before it.
-    pub(super) fn in_parens(&mut self, inner: ExprId) {
+    pub(super) fn in_parens(&mut self, build: impl FnOnce(&mut Self)) {
         self.open_group();
         self.emit_token();
         self.indent();
         self.gap(Piece::SoftLine);
-        self.expr(inner);
+        build(self);
         self.close_indented();
         self.close_group();
     }
@@ -214,17 +214,7 @@ impl Builder<'_> {
     /// Emits a lambda, `(params) -> body`.
     fn function(&mut self, params: List<Parameter>, body: ExprId) {
         self.parameters(params);
-        self.token_after(Piece::Space);
-        if self.stays_on_line(body) {
-            self.gap(Piece::Space);
-            return self.expr(body);
-        }
-        self.open_group();
-        self.indent();
-        self.gap(Piece::Line);
-        self.expr(body);
-        self.dedent();
-        self.close_group();
+        self.assignment(body);
     }
 
     /// `if … else if … else …`, all on one line or each part on its own.
@@ -238,7 +228,7 @@ impl Builder<'_> {
             let ExprKind::If { condition, then, otherwise } = self.ast[expr].kind else { break };
             self.emit_token();
             self.gap(Piece::Space);
-            self.in_parens(condition);
+            self.in_parens(|builder| builder.expr(condition));
             self.indent();
             self.gap(Piece::Line);
             self.expr(then);
@@ -305,10 +295,7 @@ impl Builder<'_> {
                 self.gap(Piece::Line);
                 next = Some(body);
             } else {
-                self.indent();
-                self.gap(Piece::Line);
-                self.expr(body);
-                self.dedent();
+                self.on_next_line(|builder| builder.expr(body));
             }
         }
         self.close_group();
@@ -316,16 +303,10 @@ impl Builder<'_> {
 
     /// Emits the `(variable = value)` of a `let`.
     fn binding(&mut self, variable: List<Parameter>, value: ExprId) {
-        self.open_group();
-        self.emit_token();
-        self.indent();
-        for variable in &self.ast[variable] {
-            self.gap(Piece::SoftLine);
-            self.parameter(variable);
-        }
-        self.assignment(value);
-        self.close_indented();
-        self.close_group();
+        self.in_parens(|builder| {
+            builder.parameter(&builder.ast[variable][0]);
+            builder.assignment(value);
+        });
     }
 
     /// Emits a chain of operators of equal precedence, each on its own line if they don't fit on one.

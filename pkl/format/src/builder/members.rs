@@ -8,7 +8,7 @@ use pkl_parser::ast::{
     Modifier, ModifierKind, Parameter, PropertyId, PropertyValue, TypeAliasId, TypeParameter,
 };
 
-use super::block::{Block, GapPosition};
+use super::block::Block;
 use super::{Builder, is_comment};
 use crate::layout::Piece;
 
@@ -101,21 +101,10 @@ impl<'s> Builder<'s> {
         if body.members.is_empty() && !self.comments_follow() {
             return self.adjacent_token();
         }
-        self.indent();
-        let mut position = GapPosition::First;
-        for member in &self.ast[body.members] {
-            self.block_gap(Block::Class, position);
-            match *member {
-                ClassMember::Property(property) => self.property(property),
-                ClassMember::Method(method) => self.method(method),
-            }
-            position = GapPosition::Between;
-        }
-        self.block_gap(
-            Block::Class,
-            if position == GapPosition::First { GapPosition::Only } else { GapPosition::Last },
-        );
-        self.dedent();
+        self.block_members(Block::Class, &self.ast[body.members], |builder, member| match *member {
+            ClassMember::Property(property) => builder.property(property),
+            ClassMember::Method(method) => builder.method(method),
+        });
         self.push(Piece::HardLine);
         self.emit_token();
     }
@@ -130,10 +119,7 @@ impl<'s> Builder<'s> {
         self.token_after(Piece::Space);
         self.type_parameters(alias.type_params);
         self.token_after(Piece::Space);
-        self.indent();
-        self.gap(Piece::Line);
-        self.ty(alias.ty);
-        self.dedent();
+        self.on_next_line(|builder| builder.ty(alias.ty));
         self.close_group();
     }
 
@@ -143,11 +129,7 @@ impl<'s> Builder<'s> {
         self.doc_and_annotations(property.doc, property.annotations);
         self.modifiers(property.modifiers);
         self.emit_token();
-        if let Some(ty) = property.ty {
-            self.adjacent_token();
-            self.gap(Piece::Space);
-            self.ty(ty);
-        }
+        self.type_annotation(property.ty);
         match property.value {
             PropertyValue::None => {}
             PropertyValue::Expr(value) => self.assignment(value),
@@ -167,11 +149,7 @@ impl<'s> Builder<'s> {
         self.open_group();
         // The return type is in the parameters' group, so a long return type breaks the parameter list.
         self.bracketed_in_group(&self.ast[method.params], Self::parameter);
-        if let Some(return_type) = method.return_type {
-            self.adjacent_token();
-            self.gap(Piece::Space);
-            self.ty(return_type);
-        }
+        self.type_annotation(method.return_type);
         self.close_group();
         match method.body {
             Some(body) if self.line_comment_before(body) => self.assignment_on_lines(body),
@@ -194,10 +172,7 @@ impl<'s> Builder<'s> {
     pub(super) fn assignment_on_lines(&mut self, value: ExprId) {
         self.token_after(Piece::Space);
         self.open_group();
-        self.indent();
-        self.gap(Piece::Line);
-        self.expr(value);
-        self.dedent();
+        self.on_next_line(|builder| builder.expr(value));
         self.close_group();
     }
 
@@ -246,11 +221,7 @@ impl<'s> Builder<'s> {
     /// Emits `name` or `name: Type`.
     pub(super) fn parameter(&mut self, parameter: &Parameter) {
         self.emit_token();
-        if let Some(ty) = parameter.ty {
-            self.adjacent_token();
-            self.gap(Piece::Space);
-            self.ty(ty);
-        }
+        self.type_annotation(parameter.ty);
     }
 
     /// Items between brackets, each on its own line if they don't fit on one, then with a comma after the

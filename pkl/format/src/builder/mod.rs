@@ -136,6 +136,14 @@ impl<'s> Builder<'s> {
         self.push(Piece::Dedent);
     }
 
+    /// Builds something that goes on an indented line of its own if the group is broken.
+    fn on_next_line(&mut self, build: impl FnOnce(&mut Self)) {
+        self.indent();
+        self.gap(Piece::Line);
+        build(self);
+        self.dedent();
+    }
+
     /// Emits the next token. The gap before it must already have been emitted.
     fn emit_token(&mut self) {
         debug_assert!(!self.token().kind.is_trivia(), "a gap is put out before a token");

@@ -45,10 +45,7 @@ impl Builder<'_> {
         }
         self.open_group();
         self.emit_token();
-        self.indent();
-        self.gap(Piece::Line);
-        self.string(base.uri);
-        self.dedent();
+        self.on_next_line(|builder| builder.string(base.uri));
         self.close_group();
     }
 

@@ -5,7 +5,7 @@
 use pkl_parser::ast::{Body, BodyId, ExprId, List, MemberValue, ObjectMember, ObjectMemberKind, Parameter};
 
 use super::Builder;
-use super::block::{Block, GapPosition};
+use super::block::Block;
 use crate::layout::Piece;
 
 impl Builder<'_> {
@@ -29,18 +29,7 @@ impl Builder<'_> {
             self.push(Piece::Break);
         }
         self.body_parameters(body.params);
-        self.indent();
-        let mut position = GapPosition::First;
-        for member in &self.ast[body.members] {
-            self.block_gap(Block::Object, position);
-            self.object_member(member);
-            position = GapPosition::Between;
-        }
-        self.block_gap(
-            Block::Object,
-            if position == GapPosition::First { GapPosition::Only } else { GapPosition::Last },
-        );
-        self.dedent();
+        self.block_members(Block::Object, &self.ast[body.members], Self::object_member);
         self.push(Piece::Line);
         self.emit_token();
     }
@@ -106,7 +95,7 @@ impl Builder<'_> {
             ObjectMemberKind::When { condition, then, otherwise } => {
                 self.emit_token();
                 self.gap(Piece::Space);
-                self.in_parens(condition);
+                self.in_parens(|builder| builder.expr(condition));
                 self.gap(Piece::Space);
                 self.body(then);
                 if let Some(otherwise) = otherwise {
@@ -166,10 +155,7 @@ impl Builder<'_> {
             self.gap(Piece::Space);
             self.expr(iterable);
         } else {
-            self.indent();
-            self.gap(Piece::Line);
-            self.expr(iterable);
-            self.dedent();
+            self.on_next_line(|builder| builder.expr(iterable));
         }
         self.close_group();
         self.close_indented();

@@ -13,6 +13,15 @@ impl Builder<'_> {
         self.nested(span, |builder| builder.type_of_kind(&kind));
     }
 
+    /// `: Type`, if there is one.
+    pub(super) fn type_annotation(&mut self, ty: Option<TypeId>) {
+        if let Some(ty) = ty {
+            self.adjacent_token();
+            self.gap(Piece::Space);
+            self.ty(ty);
+        }
+    }
+
     /// Emits a type by the rule for its kind.
     fn type_of_kind(&mut self, kind: &TypeKind) {
         match *kind {
@@ -43,21 +52,10 @@ impl Builder<'_> {
                 self.open_group();
                 self.bracketed(&self.ast[params], |builder, param| builder.ty(*param));
                 self.token_after(Piece::Space);
-                self.indent();
-                self.gap(Piece::Line);
-                self.ty(result);
-                self.dedent();
+                self.on_next_line(|builder| builder.ty(result));
                 self.close_group();
             }
-            TypeKind::Parenthesized(inner) => {
-                self.open_group();
-                self.emit_token();
-                self.indent();
-                self.gap(Piece::SoftLine);
-                self.ty(inner);
-                self.close_indented();
-                self.close_group();
-            }
+            TypeKind::Parenthesized(inner) => self.in_parens(|builder| builder.ty(inner)),
         }
     }
 
