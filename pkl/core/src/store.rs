@@ -8,7 +8,7 @@ use elsa::sync::FrozenVec;
 use parking_lot::Mutex;
 use pkl_parser::ast::{self, TypeId};
 use pkl_parser::{
-    Diagnostic, Interner, Origin, Parsed, Symbol, check_expression, check_module, parse_expression,
+    Diagnostic, Interner, Origin, Parsed, Span, Symbol, check_expression, check_module, parse_expression,
     parse_module,
 };
 use rustc_hash::FxHashMap;
@@ -223,7 +223,7 @@ impl Store {
         }
         // The expression is stored as an empty module, so that errors can point into its text.
         let root = ast::Module {
-            span: pkl_parser::Span::default(),
+            span: Span::default(),
             decl: None,
             imports: ast::List::EMPTY,
             members: ast::List::EMPTY,
@@ -250,7 +250,8 @@ impl Store {
                 MemberSource::ResourceAt,
                 MemberSource::Forward,
             ];
-            sources.map(|source| lower::given_member(self.base(), source))
+            let base = self.base();
+            sources.map(|source| Member::unnamed(base.id, source, Span::default(), Arc::clone(&base.scope)))
         })
     }
 
@@ -283,7 +284,7 @@ impl Store {
     pub(crate) fn context(&self, id: IrId) -> Context<'_> {
         let module = self.module(id);
         let base = (&*module.uri != "pkl:base").then(|| &*self.base().names);
-        lower::context(module, &self.numbers, &self.words, base)
+        Context { module: id, ast: &module.ast, numbers: &self.numbers, base, words: &self.words }
     }
 
     /// The IR of an object body. Like the accessors below, it lowers the code on first use.

@@ -120,7 +120,6 @@ pub(crate) enum Expr {
     CallBase {
         name: Symbol,
         args: Box<[ExprIx]>,
-        site: Site,
     },
     /// A call of a method of `this`.
     CallImplicit {

@@ -156,6 +156,24 @@ pub(crate) struct Member {
 }
 
 impl Member {
+    /// A member without a name, modifiers or a type.
+    pub(crate) fn unnamed(module: IrId, source: MemberSource, span: Span, scope: Arc<Scope>) -> Self {
+        Self {
+            module,
+            key: None,
+            name: None,
+            modifiers: Modifiers::EMPTY,
+            source,
+            ty: None,
+            ast: None,
+            span,
+            name_span: span,
+            scope,
+            code: OnceLock::new(),
+            type_code: OnceLock::new(),
+        }
+    }
+
     /// Whether its value is computed by code of its own.
     pub(crate) fn source_is_code(&self) -> bool {
         matches!(self.source, MemberSource::Expr(_) | MemberSource::Matched(_) | MemberSource::Bodies(_))

@@ -4,14 +4,13 @@
 use pkl_parser::Symbol;
 use pkl_parser::ast::{self, MemberValue, ModifierKind, ObjectMemberKind};
 use rustc_hash::{FxHashMap, FxHashSet};
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
 use super::module::body_method;
 use super::{Context, Lowerer, captured};
 use crate::heap::PropertyKey;
 use crate::ir::{
-    Body, LazyBody, Member, MemberSource, Method, MethodRef, Modifiers, Name, Names, Op, Scope, ScopeKind,
-    Variable,
+    Body, LazyBody, Member, MemberSource, Method, MethodRef, Name, Names, Op, Scope, ScopeKind, Variable,
 };
 
 /// Whether a body gets the arguments that its parameters stand for.
@@ -282,37 +281,19 @@ impl BodyBuilder<'_> {
         }
         debug_assert!(self.names.properties.contains_key(&node.name.symbol));
         self.add(Member {
-            module: cx.module,
             key: Some(key),
             name: Some(node.name.symbol),
             modifiers: cx.ast.modifier_set(node.modifiers),
-            source,
             ty: node.ty,
             ast: Some(id),
-            span: node.span,
             name_span: node.name.span,
-            scope,
-            code: OnceLock::new(),
-            type_code: OnceLock::new(),
+            ..Member::unnamed(cx.module, source, node.span, scope)
         })
     }
 
     /// Adds the definition of an element, entry or spread, and returns its index in `members`.
     fn member(&mut self, source: MemberSource, span: pkl_parser::Span, scope: Arc<Scope>) -> u32 {
-        self.add(Member {
-            module: self.lowerer.cx.module,
-            key: None,
-            name: None,
-            modifiers: Modifiers::EMPTY,
-            source,
-            ty: None,
-            ast: None,
-            span,
-            name_span: span,
-            scope,
-            code: OnceLock::new(),
-            type_code: OnceLock::new(),
-        })
+        self.add(Member::unnamed(self.lowerer.cx.module, source, span, scope))
     }
 
     fn add(&mut self, member: Member) -> u32 {

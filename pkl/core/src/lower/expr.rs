@@ -270,7 +270,7 @@ impl Lowerer<'_> {
             FoundMethod::NotConst => Expr::NotConst(NotConst::Method(name)),
             FoundMethod::Nowhere => {
                 if self.cx.base.is_some_and(|base| base.methods.contains_key(&name)) {
-                    Expr::CallBase { name, args, site: self.cx.numbers.site() }
+                    Expr::CallBase { name, args }
                 } else {
                     let call = Expr::CallImplicit { name, args, this: self.this_variable(span) };
                     self.member_of_this(NotConst::Method(name), call, span)

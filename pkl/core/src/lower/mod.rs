@@ -19,7 +19,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 
 use crate::ir::{
     Barrier, Code, Expr, ExprIx, Inferred, IrId, Lambda, LambdaCode, LazyBody, Member, MemberSource, Method,
-    MethodCode, MethodKind, ModuleIr, Names, Parameter, Scope, ScopeKind, Site, Ty, TyIx,
+    MethodCode, MethodKind, Names, Parameter, Scope, ScopeKind, Site, Ty, TyIx,
 };
 
 /// Numbers that are unique in a store.
@@ -258,13 +258,8 @@ pub(crate) fn lower_annotation(cx: Context<'_>, scope: &Arc<Scope>, annotation: 
     let scope = scope.inside(ScopeKind::Barrier(Barrier::Annotation));
     let mut lowerer = Lowerer::new(cx, scope, 0);
     let ty = lowerer.ty(annotation.ty);
-    let root = match annotation.body {
-        Some(body) => {
-            let body = lowerer.lazy_body(body);
-            lowerer.push(Expr::New { ty, body: Some(body) }, annotation.span)
-        }
-        None => lowerer.push(Expr::New { ty, body: None }, annotation.span),
-    };
+    let body = annotation.body.map(|body| lowerer.lazy_body(body));
+    let root = lowerer.push(Expr::New { ty, body }, annotation.span);
     lowerer.finish(root)
 }
 
@@ -300,32 +295,4 @@ pub(crate) fn lower_lambda(cx: Context<'_>, lambda: &Lambda) -> LambdaCode {
     let code = lowerer.finish(root);
     let is_plain = code.frame_size as usize == params.len() && params.iter().all(|param| param.ty.is_none());
     LambdaCode { params, is_plain, captures: code.exprs.iter().any(Expr::may_use_captured), code }
-}
-
-/// The context in which parts of a module are lowered.
-pub(crate) fn context<'a>(
-    module: &'a ModuleIr,
-    numbers: &'a Numbers,
-    words: &'a Words,
-    base: Option<&'a Names>,
-) -> Context<'a> {
-    Context { module: module.id, ast: &module.ast, numbers, base, words }
-}
-
-/// A synthetic member without name or code, whose value comes from `source`.
-pub(crate) fn given_member(module: &ModuleIr, source: MemberSource) -> Member {
-    Member {
-        module: module.id,
-        key: None,
-        name: None,
-        modifiers: crate::ir::Modifiers::EMPTY,
-        source,
-        ty: None,
-        ast: None,
-        span: Span::default(),
-        name_span: Span::default(),
-        scope: Arc::clone(&module.scope),
-        code: std::sync::OnceLock::new(),
-        type_code: std::sync::OnceLock::new(),
-    }
 }

@@ -218,18 +218,11 @@ impl Owner<'_> {
     /// A property definition without type or syntax node, keyed as in `names`.
     fn member(self, head: Head, source: MemberSource, names: &Names, scope: &Arc<Scope>) -> Member {
         Member {
-            module: self.module,
             key: names.properties.get(&head.name.symbol).map(|name| name.key),
             name: Some(head.name.symbol),
             modifiers: head.modifiers,
-            source,
-            ty: None,
-            ast: None,
-            span: head.span,
             name_span: head.name.span,
-            scope: Arc::clone(scope),
-            code: OnceLock::new(),
-            type_code: OnceLock::new(),
+            ..Member::unnamed(self.module, source, head.span, Arc::clone(scope))
         }
     }
 

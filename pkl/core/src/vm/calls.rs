@@ -8,7 +8,7 @@ use super::{Frame, Known, Memo, Vm};
 use crate::detail::Detail;
 use crate::error::{ErrorCode, Failure, Raised, Result};
 use crate::heap::{ClassMethod, Function, FunctionKind};
-use crate::ir::{Code, ExprIx, Lambda, LambdaCode, Method, MethodKind, Parameter, Site};
+use crate::ir::{Code, ExprIx, Lambda, LambdaCode, Method, MethodKind, Parameter};
 use crate::mutants::mutant;
 use crate::value::{EnvId, FunctionId, ObjectId, Value};
 
@@ -88,7 +88,7 @@ impl<'ir> Vm<'ir> {
     }
 
     /// Calls a top-level method of `pkl:base` with the arguments from `base` on.
-    pub(crate) fn call_base(&mut self, name: Symbol, _site: Site, base: usize) -> Result<Value> {
+    pub(crate) fn call_base(&mut self, name: Symbol, base: usize) -> Result<Value> {
         let module = self.base_module()?;
         let object = self.module_object(module)?;
         self.call_method_at(Value::Object(object), name, base, None)

@@ -171,9 +171,9 @@ impl<'ir> Vm<'ir> {
             Expr::Inherited => self.inherited(frame),
             Expr::InferredParent(inferred) => self.inferred_parent(code, *inferred, frame),
             Expr::TypeDefault => self.declared_default(frame),
-            Expr::CallBase { name, args, site } => {
+            Expr::CallBase { name, args } => {
                 let base = self.push_args(code, args, frame)?;
-                self.call_base(*name, *site, base)
+                self.call_base(*name, base)
             }
             Expr::CallImplicit { name, args, this } => {
                 let this = self.implicit_this(code, *this, frame)?;
