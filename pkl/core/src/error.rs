@@ -5,7 +5,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use crate::detail::Detail;
-use crate::ir::IrId;
+use crate::ir::{IrId, ModuleIr};
 use crate::value::ObjectId;
 
 /// The kind of an [`Error`]. Its name is stable.
@@ -285,6 +285,12 @@ impl Raised {
             self.pending = Some((module, span));
         }
         self
+    }
+
+    /// Ends the trace with a frame of the module itself, for an error in one of its declarations.
+    #[cold]
+    pub(crate) fn in_module(self: Box<Self>, module: &ModuleIr, span: Span) -> Failure {
+        self.locate(module.id, span).leave(|| module.name.to_string())
     }
 
     /// Adds the pending place to the trace as a frame of `member`, as the error unwinds out of that member.

@@ -57,7 +57,7 @@ pub struct PropertyRead {
 
 /// The public form of an object body's location.
 fn body_code((module, span): (IrId, Span)) -> CodeSpan {
-    CodeSpan { source: SourceId(module), start: span.start, end: span.end, name: None }
+    CodeSpan::new(module, span)
 }
 
 impl<E: From<DetailedError>> Session<'_, '_, E> {
@@ -118,12 +118,8 @@ impl<E: From<DetailedError>> Session<'_, '_, E> {
             if !matches!(member.source, MemberSource::Expr(_) | MemberSource::Bodies(_)) {
                 return None;
             }
-            let code = CodeSpan {
-                source: SourceId(member.module),
-                start: member.span.start,
-                end: member.span.end,
-                name: Some((member.name_span.start, member.name_span.end)),
-            };
+            let name = Some((member.name_span.start, member.name_span.end));
+            let code = CodeSpan { name, ..CodeSpan::new(member.module, member.span) };
             let value = match slot.cache {
                 Cache::Ready(value) => Some(Handle(value)),
                 Cache::Empty | Cache::Busy => None,
@@ -231,12 +227,7 @@ impl<E: From<DetailedError>> Session<'_, '_, E> {
         reads.sort_by_key(|read| (&vm.store.module(read.module).uri, read.span, read.receiver, read.this));
         let public = reads.into_iter().map(|read| PropertyRead {
             name: vm.text_of(read.name),
-            code: CodeSpan {
-                source: SourceId(read.module),
-                start: read.span.start,
-                end: read.span.end,
-                name: None,
-            },
+            code: CodeSpan::new(read.module, read.span),
             receiver: ClassHandle(read.receiver),
             this: read.this.map(ClassHandle),
             is_in_class: read.is_in_class,

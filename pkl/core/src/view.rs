@@ -101,6 +101,13 @@ pub struct CodeSpan {
     pub name: Option<(u32, u32)>,
 }
 
+impl CodeSpan {
+    /// Code without a name.
+    pub(crate) fn new(module: IrId, span: Span) -> Self {
+        Self { source: SourceId(module), start: span.start, end: span.end, name: None }
+    }
+}
+
 /// A module's source, of one evaluation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct SourceId(pub(crate) IrId);
@@ -175,10 +182,8 @@ impl<E: From<DetailedError>> Session<'_, '_, E> {
         let name = definition.name_span;
         let known = |span: Span| span != Span::default();
         known(span).then(|| CodeSpan {
-            source: SourceId(definition.module),
-            start: span.start,
-            end: span.end,
             name: known(name).then_some((name.start, name.end)),
+            ..CodeSpan::new(definition.module, span)
         })
     }
 
@@ -221,8 +226,7 @@ impl<E: From<DetailedError>> Session<'_, '_, E> {
             if definition.ty.is_some() {
                 let MemberSource::Expr(expr) = definition.source else { return None };
                 let span = vm.store.module(definition.module).ast[expr].span;
-                let source = SourceId(definition.module);
-                return Some(CodeSpan { source, start: span.start, end: span.end, name: None });
+                return Some(CodeSpan::new(definition.module, span));
             }
             object = vm.heap.object(object).parent?;
         }

@@ -9,7 +9,7 @@ use crate::heap::Few;
 use crate::ir::Scope;
 use crate::value::{ModuleId, Value};
 
-impl<'ir> Vm<'ir> {
+impl Vm<'_> {
     /// The objects that annotations stand for, made once per evaluation.
     ///
     /// Annotations of one module that are written alike are one object, if they hold nothing but constants: a schema

@@ -45,8 +45,7 @@ impl<'ir> Vm<'ir> {
     fn superclass(&mut self, module: ModuleId, ty: TypeId) -> Result<ClassId> {
         let module_ir = self.module(module).ir;
         let node = module_ir.ast[ty];
-        let locate =
-            |error: Failure| error.locate(module_ir.id, node.span).leave(|| module_ir.name.to_string());
+        let locate = |error: Failure| error.in_module(module_ir, node.span);
         let superclass = self.extended_class(module, ty).map_err(locate)?;
         let modifiers = self.heap.class(superclass).modifiers;
         // The standard library may extend closed and external classes.

@@ -298,8 +298,7 @@ impl<'ir> Vm<'ir> {
                 let module = self.module_of(member.module);
                 let ir = self.module(module).ir;
                 let import = &ir.imports[position as usize];
-                self.import(ir, &import.uri, import.glob)
-                    .map_err(|error| error.locate(ir.id, import.span).leave(|| ir.name.to_string()))
+                self.import(ir, &import.uri, import.glob).map_err(|error| error.in_module(ir, import.span))
             }
         }
     }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use super::Vm;
 use crate::detail::Detail;
-use crate::error::{ErrorCode, Raised, Result};
+use crate::error::{ErrorCode, Failure, Raised, Result};
 use crate::heap::{Class, ClassKind, Object, PropertyKey, Role, Shapes, TypeAlias};
 use crate::ir::{MemberSource, ModuleIr};
 use crate::value::{ClassId, ModuleId, ObjectId, TypeAliasId, Value};
@@ -156,34 +156,25 @@ impl<'ir> Vm<'ir> {
         }
         for import in &ir.imports {
             crate::reader::check_import(&import.uri, import.glob)
-                .map_err(|error| error.locate(ir.id, import.span).leave(|| ir.name.to_string()))?;
+                .map_err(|error| error.in_module(ir, import.span))?;
         }
         if let Some(orphan) = ir.orphan {
-            return Err(super::eval::unknown_parent().locate(ir.id, orphan).leave(|| ir.name.to_string()));
+            return Err(super::eval::unknown_parent().in_module(ir, orphan));
         }
         let base = match &ir.link {
             None => None,
             Some(link) => {
-                let locate = |error: crate::error::Failure| {
-                    error.locate(ir.id, link.span).leave(|| ir.name.to_string())
-                };
+                let locate = |error: Failure| error.in_module(ir, link.span);
                 let uri = self.resolve_uri(ir, &link.uri).map_err(locate)?;
                 let base = self.load_module(&uri).map_err(locate)?;
                 self.module_object(base).map_err(locate)?;
-                Some((base, link.extends, link.span))
+                Some((base, link))
             }
         };
+        self.modules[id.index()].base = base.map(|(base, _)| base);
         match base {
-            // The flag is false for `amends`, and true for `extends`.
-            Some((base, false, _)) => {
-                self.modules[id.index()].base = Some(base);
-                self.amend_module(id, ir, base)
-            }
-            Some((base, true, span)) => {
-                self.modules[id.index()].base = Some(base);
-                self.extend_module(id, ir, Some((base, span)))
-            }
-            None => self.extend_module(id, ir, None),
+            Some((base, link)) if !link.extends => self.amend_module(id, ir, base),
+            _ => self.extend_module(id, ir, base.map(|(base, link)| (base, link.span))),
         }
     }
 
@@ -205,8 +196,7 @@ impl<'ir> Vm<'ir> {
                     let message = format!("Cannot extend non-open module `{}`.", parent.name);
                     return Err(Raised::new(ErrorCode::InvalidClass, message)
                         .with_hint(NOT_OPEN_MODULE)
-                        .locate(ir.id, span)
-                        .leave(|| ir.name.to_string()));
+                        .in_module(ir, span));
                 }
                 Some(class)
             }
@@ -270,15 +260,13 @@ impl<'ir> Vm<'ir> {
         check_amending(ir)?;
         self.check_instantiable(class).map_err(|error| {
             let span = ir.link.as_ref().map_or_default(|link| link.span);
-            error.locate(ir.id, span).leave(|| ir.name.to_string())
+            error.in_module(ir, span)
         })?;
         // Install the module's properties over the inherited ones.
         let mut seen = rustc_hash::FxHashSet::default();
         for member in &members.properties {
             let Some(key) = member.key else { continue };
-            let leave = |error: crate::error::Failure| {
-                error.locate(ir.id, member.name_span).leave(|| ir.name.to_string())
-            };
+            let leave = |error: Failure| error.in_module(ir, member.name_span);
             if let (
                 PropertyKey::Named(name),
                 MemberSource::Expr(_) | MemberSource::Bodies(_) | MemberSource::Default,
@@ -386,7 +374,7 @@ fn check_amending(ir: &ModuleIr) -> Result<()> {
                     }
                     _ => continue,
                 };
-                return Err(error.locate(ir.id, ir.ast[id].name.span).leave(|| ir.name.to_string()));
+                return Err(error.in_module(ir, ir.ast[id].name.span));
             }
             _ => continue,
         };
@@ -396,8 +384,7 @@ fn check_amending(ir: &ModuleIr) -> Result<()> {
         return Err(Raised::new(ErrorCode::InvalidDeclaration, message)
             .with_hint(format!("To define a non-local {what}, {NEEDS_LOCAL}"))
             .with_detail(Detail::NonLocalDeclaration)
-            .locate(ir.id, span)
-            .leave(|| ir.name.to_string()));
+            .in_module(ir, span));
     }
     Ok(())
 }
