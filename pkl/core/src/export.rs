@@ -107,20 +107,12 @@ impl Exporter<'_> {
     }
 
     /// Converts and exports the member at `step` of an object (`owner`) or of a collection (`None`).
-    fn member(
-        &mut self,
-        vm: &mut Vm<'_>,
-        owner: Option<ObjectId>,
-        step: Step,
-        value: Result<Value>,
-    ) -> Result<Tree> {
-        if let Ok(value) = value
-            && let Some(tree) = self.plain(vm, value)
-        {
+    fn member(&mut self, vm: &mut Vm<'_>, owner: Option<ObjectId>, step: Step, value: Value) -> Result<Tree> {
+        if let Some(tree) = self.plain(vm, value) {
             return Ok(tree);
         }
         self.path.push(step);
-        let converted = value.and_then(|value| self.converted(vm, value));
+        let converted = self.converted(vm, value);
         self.converted_member(vm, owner, converted)
     }
 
@@ -131,14 +123,14 @@ impl Exporter<'_> {
         vm: &mut Vm<'_>,
         object: ObjectId,
         step: Step,
-        value: Result<Value>,
+        value: Value,
     ) -> Result<Tree> {
         if !self.converters.as_ref().is_some_and(|all| all.is_of_directive(vm, object, step)) {
             return self.member(vm, Some(object), step, value);
         }
         let is_attributes = matches!(step, Step::Property(name) if name == vm.words.attributes);
         let suspended = self.converters.take_if(|_| is_attributes);
-        let tree = value.and_then(|value| self.export_converted(vm, value));
+        let tree = self.export_converted(vm, value);
         self.converters = self.converters.take().or(suspended);
         tree
     }
@@ -224,7 +216,7 @@ impl Exporter<'_> {
                     let member = vm.heap.map_values(id)[entries.len()];
                     match (self.plain(vm, key), self.plain(vm, member)) {
                         (Some(key @ Tree::String(_)), Some(member)) => entries.push((key, member)),
-                        _ => entries.push(self.entry(vm, value, key, Ok(member))?),
+                        _ => entries.push(self.entry(vm, value, key, member)?),
                     }
                 }
                 Tree::Map(entries)
@@ -251,19 +243,13 @@ impl Exporter<'_> {
         let mut trees = Vec::with_capacity(count);
         for index in (0..).take(count) {
             let item = items(&vm.heap)[index as usize];
-            trees.push(self.member(vm, None, Step::Element(index), Ok(item))?);
+            trees.push(self.member(vm, None, Step::Element(index), item)?);
         }
         Ok(trees)
     }
 
     /// An entry of an object or map. Key and value are converted before any of them is refused.
-    fn entry(
-        &mut self,
-        vm: &mut Vm<'_>,
-        owner: Value,
-        key: Value,
-        value: Result<Value>,
-    ) -> Result<(Tree, Tree)> {
+    fn entry(&mut self, vm: &mut Vm<'_>, owner: Value, key: Value, value: Value) -> Result<(Tree, Tree)> {
         let object = match owner {
             Value::Object(object) => Some(object),
             _ => None,
@@ -277,11 +263,11 @@ impl Exporter<'_> {
             None => key,
         };
         self.path.push(Step::Entry(converted_key));
-        let converted = value.and_then(|value| self.converted(vm, value));
+        let converted = self.converted(vm, value);
         let exported = match converted {
             // The value's error is reported below, so a placeholder does for the key.
             Err(_) => Ok(Tree::Null),
-            Ok(value) => self.key(vm, owner, converted_key, Some(value)),
+            Ok(value) => self.key(vm, owner, converted_key, value),
         };
         match exported {
             Ok(exported) => Ok((exported, self.converted_member(vm, object, converted)?)),
@@ -293,7 +279,7 @@ impl Exporter<'_> {
     }
 
     /// Exports a converted key, and checks that the format accepts it. `value` is the entry's converted value.
-    fn key(&mut self, vm: &mut Vm<'_>, owner: Value, key: Value, value: Option<Value>) -> Result<Tree> {
+    fn key(&mut self, vm: &mut Vm<'_>, owner: Value, key: Value, value: Value) -> Result<Tree> {
         // The key is exported on its own: outside the path, and without the format's checks of values.
         let path = std::mem::take(&mut self.path);
         let refusal = self.refusal.take();
@@ -372,16 +358,14 @@ impl Exporter<'_> {
             }
         }
         for (key, place) in listed {
-            let mut value = vm.force(object, place);
+            let mut value = vm.force(object, place)?;
             match key {
                 MemberKey::Property(mut symbol) => {
                     // `ConvertProperty` annotations may change both the name and the value.
-                    if let (Some(renderer), Some(annotations), Ok(before)) =
-                        (self.renderer, conversions.as_ref().and_then(|all| all.get(&symbol)), &value)
+                    if let (Some(renderer), Some(annotations)) =
+                        (self.renderer, conversions.as_ref().and_then(|all| all.get(&symbol)))
                     {
-                        let after;
-                        (symbol, after) = vm.convert_property(renderer, annotations, symbol, *before)?;
-                        value = Ok(after);
+                        (symbol, value) = vm.convert_property(renderer, annotations, symbol, value)?;
                     }
                     let name = vm.name_string(symbol);
                     let name = vm.heap.shared_text(name);

@@ -96,11 +96,11 @@ impl<'r> Exporter<'r> {
         vm: &mut Vm<'_>,
         owner: Value,
         key: &Tree,
-        value: Option<Value>,
+        value: Value,
     ) -> Result<()> {
         let Some(refusal) = &self.refusal else { return Ok(()) };
         let key = key.clone();
-        let value = if value.is_some_and(Value::is_null) { Tree::Null } else { Tree::Bool(true) };
+        let value = if value.is_null() { Tree::Null } else { Tree::Bool(true) };
         let alone = match without_members(vm, owner)? {
             Tree::Map(_) => Tree::Map(vec![(key, value)]),
             Tree::Dynamic(_) => Tree::Dynamic(vec![Member::Entry(key, value)]),
