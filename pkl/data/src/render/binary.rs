@@ -3,6 +3,8 @@
 //! Numbers, strings, booleans and null are those of MessagePack. Everything else is an array whose first item
 //! says what it is.
 
+use rmp::encode::{self, ByteBuf};
+
 use super::walk::{Step, Walk};
 use crate::error::RenderError;
 use crate::tree::{ClassName, Member, Tree};
@@ -37,31 +39,30 @@ enum Code {
 /// # Errors
 /// If the output is longer than `max_bytes`, or the value is nested too deeply.
 pub fn value(value: &Tree, max_bytes: usize) -> Result<Vec<u8>, RenderError> {
-    let mut writer = Writer { out: Vec::new(), walk: Walk::new("pkl-binary", max_bytes) };
+    let mut writer = Writer { out: ByteBuf::new(), walk: Walk::new("pkl-binary", max_bytes) };
     writer.value(value)?;
-    if writer.out.len() > max_bytes {
+    if writer.out.as_slice().len() > max_bytes {
         return Err(writer.walk.too_long());
     }
-    Ok(writer.out)
+    Ok(writer.out.into_vec())
 }
 
 struct Writer<'a> {
-    out: Vec<u8>,
+    out: ByteBuf,
     walk: Walk<'a>,
 }
 
 impl<'a> Writer<'a> {
     fn value(&mut self, value: &'a Tree) -> Result<(), RenderError> {
         match value {
-            Tree::Null => self.out.push(0xC0),
-            Tree::Bool(value) => self.out.push(if *value { 0xC3 } else { 0xC2 }),
+            Tree::Null => written(encode::write_nil(&mut self.out)),
+            Tree::Bool(value) => written(encode::write_bool(&mut self.out, *value)),
             Tree::Int(value) => self.int(*value),
             Tree::Float(value) => self.float(*value),
             Tree::String(text) => self.string(text),
             Tree::Bytes(bytes) => {
                 self.begin(Code::Bytes, 2);
-                self.length(bytes.len(), [(0xC4, Width::One), (0xC5, Width::Two), (0xC6, Width::Four)]);
-                self.out.extend_from_slice(bytes);
+                written(encode::write_bin(&mut self.out, bytes));
             }
             Tree::Duration(duration) => {
                 self.begin(Code::Duration, 3);
@@ -95,7 +96,7 @@ impl<'a> Writer<'a> {
             Tree::Mapping(entries) => self.entries(Code::Mapping, entries)?,
             Tree::Typed(typed) => {
                 if let Some(bytes) = value.render_directive_bytes() {
-                    self.out.extend_from_slice(bytes);
+                    self.out.as_mut_vec().extend_from_slice(bytes);
                     return Ok(());
                 }
                 self.object(&typed.class, typed.properties.len());
@@ -167,10 +168,7 @@ impl<'a> Writer<'a> {
 
     fn entries(&mut self, code: Code, entries: &'a [(Tree, Tree)]) -> Result<(), RenderError> {
         self.begin(code, 2);
-        match u8::try_from(entries.len()) {
-            Ok(len @ 0..16) => self.out.push(0x80 | len),
-            _ => self.length(entries.len(), [(0xDE, Width::Two), (0xDF, Width::Four)]),
-        }
+        written(encode::write_map_len(&mut self.out, length(entries.len())));
         entries.iter().try_for_each(|(key, value)| self.entry(key, value))
     }
 
@@ -181,7 +179,7 @@ impl<'a> Writer<'a> {
 
     /// Writes a nested value, with `step` on the path and after checking the limits of depth and length.
     fn write_member(&mut self, step: Step<'a>, value: &'a Tree) -> Result<(), RenderError> {
-        self.walk.enter(step, self.out.len())?;
+        self.walk.enter(step, self.out.as_slice().len())?;
         self.value(value)?;
         self.walk.leave();
         Ok(())
@@ -190,76 +188,34 @@ impl<'a> Writer<'a> {
     /// Begins an array of so many items, the first of which says what it is.
     fn begin(&mut self, code: Code, items: usize) {
         self.array(items);
-        self.out.push(code as u8);
+        self.int(code as i64);
     }
 
     /// Writes the header of a MessagePack array.
     fn array(&mut self, items: usize) {
-        match u8::try_from(items) {
-            Ok(len @ 0..16) => self.out.push(0x90 | len),
-            _ => self.length(items, [(0xDC, Width::Two), (0xDD, Width::Four)]),
-        }
+        written(encode::write_array_len(&mut self.out, length(items)));
     }
 
     fn string(&mut self, text: &str) {
-        match u8::try_from(text.len()) {
-            Ok(len @ 0..32) => self.out.push(0xA0 | len),
-            _ => self.length(text.len(), [(0xD9, Width::One), (0xDA, Width::Two), (0xDB, Width::Four)]),
-        }
-        self.out.extend_from_slice(text.as_bytes());
+        written(encode::write_str(&mut self.out, text));
     }
 
     /// A number in as few bytes as it takes; one that isn't negative is written without a sign.
     fn int(&mut self, value: i64) {
-        if let Ok(value) = u64::try_from(value) {
-            let forms = [(0xCC, Width::One), (0xCD, Width::Two), (0xCE, Width::Four), (0xCF, Width::Eight)];
-            match u8::try_from(value) {
-                Ok(small @ 0..128) => self.out.push(small),
-                _ => self.number(value, forms),
-            }
-        } else if let Ok(small @ -32..) = i8::try_from(value) {
-            self.out.push(small.cast_unsigned());
-        } else {
-            let (form, width) = match value {
-                -0x80.. => (0xD0, Width::One),
-                -0x8000.. => (0xD1, Width::Two),
-                -0x8000_0000.. => (0xD2, Width::Four),
-                _ => (0xD3, Width::Eight),
-            };
-            self.out.push(form);
-            self.low_bytes(value.cast_unsigned(), width);
-        }
+        written(encode::write_sint(&mut self.out, value));
     }
 
     fn float(&mut self, value: f64) {
-        self.out.push(0xCB);
-        self.out.extend_from_slice(&value.to_be_bytes());
-    }
-
-    /// Writes a length in the shortest of `forms` that holds it.
-    fn length<const N: usize>(&mut self, length: usize, forms: [(u8, Width); N]) {
-        self.number(length as u64, forms);
-    }
-
-    /// Writes a number in the first of `forms` that holds it. Each form is a marker byte and a width.
-    fn number<const N: usize>(&mut self, number: u64, forms: [(u8, Width); N]) {
-        let fits = |(_, width): &&(u8, Width)| number <= u64::MAX >> (64 - 8 * *width as u32);
-        let (form, width) = forms.iter().find(fits).copied().unwrap_or(forms[N - 1]);
-        self.out.push(form);
-        self.low_bytes(number, width);
-    }
-
-    /// Writes the lowest `width` bytes of a number, big-endian.
-    fn low_bytes(&mut self, number: u64, width: Width) {
-        self.out.extend_from_slice(&number.to_be_bytes()[8 - width as usize..]);
+        written(encode::write_f64(&mut self.out, value));
     }
 }
 
-/// How many bytes a number takes.
-#[derive(Clone, Copy)]
-enum Width {
-    One = 1,
-    Two = 2,
-    Four = 4,
-    Eight = 8,
+/// Ends a write to memory, which cannot fail.
+fn written<T, E: std::fmt::Debug>(result: Result<T, E>) {
+    result.expect("memory takes everything");
+}
+
+/// A number of items as MessagePack counts them. The limit on memory keeps it in range.
+fn length(items: usize) -> u32 {
+    u32::try_from(items).unwrap_or(u32::MAX)
 }
