@@ -217,22 +217,9 @@ fn read_all(file: &mut std::fs::File) -> std::io::Result<Vec<u8>> {
 
 /// All files below a directory by path, sorted.
 fn read_files(root: &Path) -> std::io::Result<Vec<(String, Vec<u8>)>> {
-    let mut files = Vec::new();
-    let mut pending = vec![root.to_owned()];
-    while let Some(directory) = pending.pop() {
-        for entry in std::fs::read_dir(&directory)? {
-            let path = entry?.path();
-            if path.is_dir() {
-                pending.push(path);
-            } else {
-                let name = path.strip_prefix(root).unwrap_or(&path);
-                let name = name.iter().map(|part| part.to_string_lossy()).collect::<Vec<_>>().join("/");
-                files.push((name, std::fs::read(&path)?));
-            }
-        }
-    }
-    files.sort();
-    Ok(files)
+    let mut names = crate::packages::files(root, "")?;
+    names.sort();
+    names.into_iter().map(|name| std::fs::read(root.join(&name)).map(|bytes| (name, bytes))).collect()
 }
 
 fn install(directory: &Path) -> Result<(), OracleError> {

@@ -126,7 +126,7 @@ fn package_paths(directory: &Path, prefix: &str) -> io::Result<Vec<String>> {
 }
 
 /// The paths of all files below a directory.
-fn files(directory: &Path, prefix: &str) -> io::Result<Vec<String>> {
+pub(crate) fn files(directory: &Path, prefix: &str) -> io::Result<Vec<String>> {
     let mut found = Vec::new();
     for name in names(directory)? {
         let path = directory.join(&name);
