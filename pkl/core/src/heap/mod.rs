@@ -25,6 +25,7 @@ use arena::{Arena, Run, Runs};
 use pkl_data::tree::IntSeq;
 use pkl_data::units::{DataSize, Duration};
 
+use pkl_regex::Regex;
 use rustc_hash::FxHashMap;
 use std::sync::Arc;
 
@@ -38,24 +39,6 @@ use crate::value::{
 struct Env {
     parent: Option<EnvId>,
     values: Run,
-}
-
-/// A regular expression.
-#[derive(Debug)]
-pub(crate) struct Regex {
-    compiled: pkl_regex::Regex,
-}
-
-impl Regex {
-    /// The expression as written.
-    pub(crate) fn pattern(&self) -> &str {
-        self.compiled.pattern()
-    }
-
-    /// The expression, ready to match.
-    pub(crate) fn compiled(&self) -> &pkl_regex::Regex {
-        &self.compiled
-    }
 }
 
 /// The approximate size of a compiled expression, for each byte of its pattern.
@@ -151,11 +134,11 @@ impl<'ir> Heap<'ir> {
     }
 
     /// A new expression.
-    pub(crate) fn make_regex(&mut self, compiled: pkl_regex::Regex) -> RegexId {
+    pub(crate) fn make_regex(&mut self, compiled: Regex) -> RegexId {
         let pattern: Arc<str> = compiled.pattern().into();
         self.bytes += pattern.len() * REGEX_BYTES + compiled.table_bytes();
         self.pin();
-        let id = self.add_regex(Regex { compiled });
+        let id = self.add_regex(compiled);
         self.regex_of.insert(pattern, id);
         id
     }

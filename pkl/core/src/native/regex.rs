@@ -56,11 +56,11 @@ fn pattern(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
 }
 
 fn group_count(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
-    Ok(args::count(vm.heap.regex(id(this)).compiled().group_count()))
+    Ok(args::count(vm.heap.regex(id(this)).group_count()))
 }
 
 fn find_matches_in(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
-    let regex = vm.heap.regex(id(this)).compiled().clone();
+    let regex = vm.heap.regex(id(this)).clone();
     let text = vm.str(args[0]).to_owned();
     let mut budget = vm.regex_budget();
     let mut items = Vec::new();
@@ -74,7 +74,7 @@ fn find_matches_in(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value
 }
 
 fn match_entire(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
-    let regex = vm.heap.regex(id(this)).compiled().clone();
+    let regex = vm.heap.regex(id(this)).clone();
     let text = vm.str(args[0]).to_owned();
     let found = regex.match_entire(&text, &mut vm.regex_budget()).map_err(limit_exceeded)?;
     match found {

@@ -35,7 +35,7 @@ pub(super) static METHODS: Table = &[
 fn pattern<'v>(vm: &'v Vm<'_>, value: Value) -> Pattern<'v> {
     match value {
         Value::String(id) => Pattern::Literal(vm.heap.text(id)),
-        Value::Regex(id) => Pattern::Regex(vm.heap.regex(id).compiled()),
+        Value::Regex(id) => Pattern::Regex(vm.heap.regex(id)),
         other => panic!("the declaration says String|Regex, not {other:?}"),
     }
 }
@@ -48,7 +48,7 @@ fn contains(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
 
 fn matches(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
     let Value::Regex(id) = args[0] else { panic!("the declaration says Regex, not {:?}", args[0]) };
-    let regex = vm.heap.regex(id).compiled();
+    let regex = vm.heap.regex(id);
     let found = regex.match_entire(vm.str(this), &mut vm.regex_budget()).map_err(limit_exceeded)?;
     Ok(Value::boolean(found.is_some()))
 }

@@ -31,8 +31,8 @@ impl<'ir> Vm<'ir> {
         self.module_object(id).map(Value::Object)
     }
 
-    /// Expands a glob to a `Mapping`, once for each `cache_key`. `find` gives its (key, URI) matches, and `member` is the
-    /// definition that loads a URI on first use.
+    /// Expands a glob to a `Mapping`, once for each `cache_key`. `find` gives its (key, URI) matches, and `member` is
+    /// the definition that loads a URI on first use.
     fn glob(
         &mut self,
         cache_key: String,
