@@ -1,6 +1,5 @@
 //! Limits on the steps, time and memory of matching a regular expression, against catastrophic backtracking.
 
-use std::fmt;
 use std::time::Instant;
 
 /// The resources that matching may use. All matches that are made with one budget share it.
@@ -21,27 +20,18 @@ impl Default for Budget {
 }
 
 /// The limit that a match exceeded.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum LimitError {
     /// All steps are used up.
+    #[error("The regular expression took too many steps.")]
     Steps,
     /// The deadline has passed.
+    #[error("The regular expression took too long.")]
     Deadline,
     /// The backtracking stack is full.
+    #[error("The regular expression kept too many choices open.")]
     Choices,
 }
-
-impl fmt::Display for LimitError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Steps => "The regular expression took too many steps.",
-            Self::Deadline => "The regular expression took too long.",
-            Self::Choices => "The regular expression kept too many choices open.",
-        })
-    }
-}
-
-impl std::error::Error for LimitError {}
 
 /// How many steps pass between two looks at the clock.
 const STEPS_PER_LOOK: u64 = 4096;

@@ -1,48 +1,35 @@
 //! Expands the replacement text of a regular expression, with its references to groups: `$1`, `${name}`, `\$`.
 
-use std::fmt;
-
 use crate::regex::Regex;
 
 /// Why a replacement text is invalid for a pattern.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ReplacementError {
     /// A backslash at the end.
+    #[error("character to be escaped is missing")]
     NothingEscaped,
     /// `$` at the end.
+    #[error("Illegal group reference: group index is missing")]
     NoReference,
     /// `$` before something else than a digit or `{`.
+    #[error("Illegal group reference")]
     IllegalReference,
     /// `${}` or `${` before anything that is no letter.
+    #[error("named capturing group has 0 length name")]
     EmptyName,
     /// `${1}`.
+    #[error("capturing group name {{{0}}} starts with digit character")]
     NameStartsWithDigit(String),
     /// `${name` without `}`.
+    #[error("named capturing group is missing trailing '}}'")]
     UnclosedName,
     /// A number that no group has.
+    #[error("No group {0}")]
     NoGroup(usize),
     /// A name that no group has.
+    #[error("No group with name {{{0}}}")]
     NoGroupNamed(String),
 }
-
-impl fmt::Display for ReplacementError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::NothingEscaped => f.write_str("character to be escaped is missing"),
-            Self::NoReference => f.write_str("Illegal group reference: group index is missing"),
-            Self::IllegalReference => f.write_str("Illegal group reference"),
-            Self::EmptyName => f.write_str("named capturing group has 0 length name"),
-            Self::NameStartsWithDigit(name) => {
-                write!(f, "capturing group name {{{name}}} starts with digit character")
-            }
-            Self::UnclosedName => f.write_str("named capturing group is missing trailing '}'"),
-            Self::NoGroup(group) => write!(f, "No group {group}"),
-            Self::NoGroupNamed(name) => write!(f, "No group with name {{{name}}}"),
-        }
-    }
-}
-
-impl std::error::Error for ReplacementError {}
 
 impl Regex {
     /// Appends a replacement for a match in `text` with these groups, with its references resolved.
