@@ -61,7 +61,7 @@ impl Call {
     /// Begins a transaction in an object's database, or in the target's for a role or a database. `NOT_FOUND` means
     /// that the object's database does not exist.
     async fn begin_at(&self, kind: &dyn Kind, own: &str, lock_timeout: Duration) -> Result<Session, Failure> {
-        if kind.id_part_count() > 1 {
+        if kind.id_parts().len() > 1 {
             return self.begin(own, lock_timeout).await;
         }
         let database = &self.pool.target.database;
@@ -153,12 +153,12 @@ impl Call {
         properties: &Json,
     ) -> Result<(NativeId, Json), Failure> {
         // Roles and databases have ids of one part, and are in no database.
-        let own = if kind.id_part_count() == 1 { "" } else { text(properties, "database")? };
+        let own = if kind.id_parts().len() == 1 { "" } else { text(properties, "database")? };
         self.write(false, || async {
             let session = self.begin_write(kind, own).await?;
             let made = async {
                 // A database is created outside a transaction, and borrows its owner after that.
-                if kind.id_part_count() > 1 {
+                if kind.id_parts().len() > 1 {
                     borrow_involved(&session, &[properties]).await?;
                 }
                 let mut change = Change::for_create(properties);
@@ -294,7 +294,7 @@ async fn read_as_declared(
     if let Some(declared) = known.first() {
         respell(kind, session, id, &mut found, &without_additions(declared)).await?;
     }
-    if kind.id_part_count() > 1 {
+    if kind.id_parts().len() > 1 {
         found["id"] = id.native().as_str().into();
     }
     Ok(Some(found))

@@ -27,13 +27,13 @@ impl<'a> Page<'a> {
         let token = request.page_token.as_deref();
         let parameter = |name: &str| request.list_parameters.get(name).and_then(Json::as_str);
         Ok(Self {
-            after: token.map(|token| Id::parse(&NativeId::new(token), kind.id_part_count())).transpose()?,
+            after: token.map(|token| Id::parse(&NativeId::new(token), kind.id_parts().len())).transpose()?,
             size: match request.page_size {
                 0 => USUAL_PAGE,
                 size => size.min(LARGEST_PAGE),
             },
             database: parameter("database"),
-            parent: parameter(kind.parent_parameter()),
+            parent: parameter("schema"),
         })
     }
 }
@@ -42,7 +42,7 @@ impl<'a> Page<'a> {
 pub(crate) async fn list(call: &Call, kind: &dyn Kind, page: &Page<'_>) -> Result<Vec<Id>, Failure> {
     let after = page.after.as_ref();
     // Roles and databases belong to the whole server, so one query lists them.
-    if kind.id_part_count() == 1 {
+    if kind.id_parts().len() == 1 {
         let after = after.map(|id| id.0.clone());
         let found = list_in(call, kind, &call.pool.target.database, after, page.size, None).await?;
         return Ok(found.into_iter().map(Id).collect());

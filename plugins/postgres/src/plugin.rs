@@ -277,7 +277,7 @@ impl ResourcePlugin for PostgresPlugin {
         let id = native_id.clone();
         let found = self.within(context, &target_config, |call| async move {
             let kind = kind(name.as_str())?;
-            let id = Id::parse(&id, kind.id_part_count())?;
+            let id = Id::parse(&id, kind.id_parts().len())?;
             let mut found = call.read(kind, &id, prior_properties.as_ref()).await?;
             if let Some(found) = &mut found
                 && is_discovery
@@ -305,7 +305,7 @@ impl ResourcePlugin for PostgresPlugin {
         let request = &request;
         let made = self.within(context, &request.target_config, |call| async move {
             let kind = kind(request.resource_type.as_str())?;
-            let id = Id::parse(&request.native_id, kind.id_part_count())?;
+            let id = Id::parse(&request.native_id, kind.id_parts().len())?;
             let desired = without_unchanged_password(request);
             let change = Change::new(desired.expose(), request.patch_document.expose());
             let (after, properties) = call.update(kind, &id, &request.prior_properties, &change).await?;
@@ -323,7 +323,7 @@ impl ResourcePlugin for PostgresPlugin {
     ) -> Result<ProgressResult, PluginError> {
         let made = self.within(context, &request.target_config, |call| async move {
             let kind = kind(request.resource_type.as_str())?;
-            let id = Id::parse(&request.native_id, kind.id_part_count())?;
+            let id = Id::parse(&request.native_id, kind.id_parts().len())?;
             call.delete(kind, &id).await?;
             Ok(ProgressResult::deleted(request.native_id.clone()))
         });

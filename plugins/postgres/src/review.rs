@@ -9,7 +9,7 @@ use formwork_plugin::{ChangeKind, OperationErrorCode, Review, ReviewRequest};
 
 /// Reviews a change without changing anything.
 pub(crate) async fn review(call: &Call, kind: &dyn Kind, request: &ReviewRequest) -> Result<Review, Failure> {
-    let id = Id::parse(&request.native_id, kind.id_part_count())?;
+    let id = Id::parse(&request.native_id, kind.id_parts().len())?;
     let desired = request.desired_properties.as_ref().map(Secret::expose);
     let mut review = Review::default();
     // The declaration can be checked only if all its values are known.
@@ -28,7 +28,7 @@ pub(crate) async fn review(call: &Call, kind: &dyn Kind, request: &ReviewRequest
     let Some(loss) = kind.delete_warning(&id) else { return Ok(review) };
     let obstacle = async {
         let database =
-            if kind.id_part_count() == 1 { call.pool.target.database.as_str() } else { id.part(0) };
+            if kind.id_parts().len() == 1 { call.pool.target.database.as_str() } else { id.part(0) };
         let Some(session) = if_database_exists(call.begin_read(database).await)? else { return Ok(None) };
         let obstacle = kind.delete_obstacle(&session, &id).await?;
         session.roll_back().await?;

@@ -210,7 +210,7 @@ pub(crate) async fn add(call: &Call, kind: &dyn Kind, id: &Id, found: &mut Json)
         // The details of a grant are named with its object.
         _ => return Ok(()),
     };
-    let database = if kind.id_part_count() == 1 { call.pool.target.database.as_str() } else { id.part(0) };
+    let database = if kind.id_parts().len() == 1 { call.pool.target.database.as_str() } else { id.part(0) };
     let mut parts = phrases(call, database, &format!("{query} UNION {COMMON}"), id).await?;
     if short_name == "Database" && !databases(call, "", Some(id.part(0))).await?.is_empty() {
         parts.extend(phrases(call, id.part(0), PUBLIC_SCHEMA, id).await?);

@@ -43,21 +43,8 @@ impl Address {
     pub(super) fn from_object(object: &ManagedObject) -> Option<Self> {
         let type_name = object.resource_type.as_str();
         let short = type_name.rsplit("::").next()?;
-        // The property that each part of an id comes from.
-        let parts: &[&str] = match short {
-            "Role" | "Database" => &["name"],
-            "Schema" | "Extension" | "Publication" => &["database", "name"],
-            "Table" => &["database", "schema", "name"],
-            "Function" => &["database", "schema", "name", "arguments"],
-            "Grant" => &["database", "objectType", "schema", "object", "arguments", "role"],
-            "GrantOnAll" => &["database", "schema", "objectType", "role"],
-            "DefaultPrivileges" => &["database", "owner", "schema", "objectType", "role"],
-            _ => return None,
-        };
-        let id = match &object.native_id {
-            Some(id) => Some(Id::parse(id, kind(type_name).ok()?.id_part_count()).ok()?),
-            None => None,
-        };
+        let parts = kind(type_name).ok()?.id_parts();
+        let id = object.native_id.as_ref().map(|id| Id::parse(id, parts.len())).transpose().ok()?;
         let part = |name: &str| match (parts.iter().position(|part| *part == name), &id) {
             (None, _) => String::new(),
             (Some(at), Some(id)) => id.part(at).to_owned(),

@@ -166,8 +166,8 @@ impl Kind for Database {
         "POSTGRES::Server::Database"
     }
 
-    fn id_part_count(&self) -> usize {
-        1
+    fn id_parts(&self) -> &'static [&'static str] {
+        &["name"]
     }
 
     fn immutable_properties(&self) -> &'static [&'static str] {

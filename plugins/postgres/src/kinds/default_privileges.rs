@@ -180,11 +180,7 @@ impl Kind for DefaultPrivileges {
         "POSTGRES::Database::DefaultPrivileges"
     }
 
-    fn id_part_count(&self) -> usize {
-        5
-    }
-
-    fn immutable_properties(&self) -> &'static [&'static str] {
+    fn id_parts(&self) -> &'static [&'static str] {
         &["database", "owner", "schema", "objectType", "role"]
     }
 

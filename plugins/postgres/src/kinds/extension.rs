@@ -1,14 +1,14 @@
 //! The resource type `POSTGRES::Database::Extension`: an installed extension, with its version and schema.
 
+use super::Kind;
 use super::common::text_of;
-use super::{Kind, with_lookup_by};
 use crate::failure::Failure;
 use crate::id::Id;
 use crate::properties::{Change, read};
 use crate::session::Session;
 use crate::sql::{Name, Text, add};
 use async_trait::async_trait;
-use formwork_model::{Json, TypeCapabilities};
+use formwork_model::Json;
 use serde::Deserialize;
 
 pub(crate) struct Extension;
@@ -29,17 +29,8 @@ impl Kind for Extension {
         "POSTGRES::Database::Extension"
     }
 
-    fn id_part_count(&self) -> usize {
-        2
-    }
-
-    fn immutable_properties(&self) -> &'static [&'static str] {
+    fn id_parts(&self) -> &'static [&'static str] {
         &["database", "name"]
-    }
-
-    /// If the outcome of a create is unknown, the object is looked up by these properties.
-    fn capabilities(&self) -> TypeCapabilities {
-        with_lookup_by(&["database", "name"])
     }
 
     fn check(&self, desired: &Json) -> Result<(), Failure> {

@@ -1,8 +1,8 @@
 //! The resource type `POSTGRES::Database::Function`. The types of its input arguments are part of its id.
 
+use super::Kind;
 use super::common::{set_comment, set_owner};
 use super::settings::{self, Settings};
-use super::{Kind, with_lookup_by};
 use crate::align::align;
 use crate::expression::{Expression, TypeText};
 use crate::failure::Failure;
@@ -12,7 +12,7 @@ use crate::session::Session;
 use crate::sql::{Name, Text, add, qualified};
 use crate::type_names;
 use async_trait::async_trait;
-use formwork_model::{Json, TypeCapabilities};
+use formwork_model::Json;
 use serde::Deserialize;
 
 pub(crate) struct Function;
@@ -255,17 +255,12 @@ impl Kind for Function {
         "POSTGRES::Database::Function"
     }
 
-    fn id_part_count(&self) -> usize {
-        4
+    fn id_parts(&self) -> &'static [&'static str] {
+        &["database", "schema", "name", "arguments"]
     }
 
     fn immutable_properties(&self) -> &'static [&'static str] {
         &["database", "schema", "name", "returns", "returnsSet"]
-    }
-
-    /// If the outcome of a create is unknown, the object is looked up by these properties.
-    fn capabilities(&self) -> TypeCapabilities {
-        with_lookup_by(&["database", "schema", "name", "arguments"])
     }
 
     fn check(&self, desired: &Json) -> Result<(), Failure> {

@@ -197,19 +197,15 @@ impl Kind for Grant {
         "POSTGRES::Database::Grant"
     }
 
-    fn id_part_count(&self) -> usize {
-        6
-    }
-
-    fn immutable_properties(&self) -> &'static [&'static str] {
+    fn id_parts(&self) -> &'static [&'static str] {
         &["database", "objectType", "schema", "object", "arguments", "role"]
     }
 
-    /// If the outcome of a create is unknown, the object is looked up by these properties.
     fn update_creates(&self) -> bool {
         true
     }
 
+    /// If the outcome of a create is unknown, the object is looked up by these properties.
     fn capabilities(&self) -> TypeCapabilities {
         with_lookup_by(&["database", "objectType", "object", "role"])
     }

@@ -235,11 +235,7 @@ impl Kind for GrantOnAll {
         "POSTGRES::Database::GrantOnAll"
     }
 
-    fn id_part_count(&self) -> usize {
-        4
-    }
-
-    fn immutable_properties(&self) -> &'static [&'static str] {
+    fn id_parts(&self) -> &'static [&'static str] {
         &["database", "schema", "objectType", "role"]
     }
 
@@ -349,7 +345,7 @@ impl Kind for GrantOnAll {
     }
 
     /// A read may find nothing of the grant, since all objects of the schema may be newer than it.
-    fn may_leave_no_trace(&self) -> bool {
+    fn update_creates(&self) -> bool {
         true
     }
 

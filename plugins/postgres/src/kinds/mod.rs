@@ -40,19 +40,23 @@ pub(crate) trait Kind: Send + Sync {
     /// The type's name.
     fn name(&self) -> &'static str;
 
-    /// How many parts a native id has.
-    fn id_part_count(&self) -> usize;
+    /// The property that each part of a native id comes from.
+    fn id_parts(&self) -> &'static [&'static str];
 
     /// The properties that never change, as far as they can be read.
-    fn immutable_properties(&self) -> &'static [&'static str];
+    fn immutable_properties(&self) -> &'static [&'static str] {
+        self.id_parts()
+    }
 
     /// Whether an update also works if a read finds no object.
     fn update_creates(&self) -> bool {
-        self.may_leave_no_trace()
+        false
     }
 
     /// How the engine may treat the type.
-    fn capabilities(&self) -> TypeCapabilities;
+    fn capabilities(&self) -> TypeCapabilities {
+        with_lookup_by(self.id_parts())
+    }
 
     /// Checks a declaration as far as that is possible without the server.
     fn check(&self, desired: &Json) -> Result<(), Failure>;
@@ -113,11 +117,6 @@ pub(crate) trait Kind: Send + Sync {
         Ok(None)
     }
 
-    /// Whether an object can be written again although a read finds nothing of it.
-    fn may_leave_no_trace(&self) -> bool {
-        false
-    }
-
     /// Brings an object from its current to its desired properties.
     async fn update(
         &self,
@@ -147,14 +146,9 @@ pub(crate) trait Kind: Send + Sync {
     async fn delete(&self, session: &Session, id: &Id) -> Result<(), Failure>;
 
     /// The query for the objects in a database. Its column `parts` has the parts of their ids after the database's
-    /// name, and `parent` the value that a list parameter may select them by. For a type whose ids have one part, it
+    /// name, and `parent` the value that the list parameter `schema` selects them by. For a type whose ids have one part, it
     /// lists the objects of the server.
     fn list_query(&self) -> &'static str;
-
-    /// The list parameter that selects by `parent`.
-    fn parent_parameter(&self) -> &'static str {
-        "schema"
-    }
 }
 
 /// All types.

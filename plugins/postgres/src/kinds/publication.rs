@@ -1,7 +1,7 @@
 //! The resource type `POSTGRES::Database::Publication`: the tables and operations that logical replication publishes.
 
+use super::Kind;
 use super::common::{set_comment, set_owner, text_of};
-use super::{Kind, with_lookup_by};
 use crate::expression::Expression;
 use crate::failure::Failure;
 use crate::id::Id;
@@ -9,7 +9,7 @@ use crate::properties::{Change, read};
 use crate::session::Session;
 use crate::sql::{Name, Text, add, list, qualified};
 use async_trait::async_trait;
-use formwork_model::{Json, TypeCapabilities};
+use formwork_model::Json;
 use serde::Deserialize;
 use std::collections::BTreeSet;
 
@@ -156,18 +156,12 @@ impl Kind for Publication {
         "POSTGRES::Database::Publication"
     }
 
-    /// The id consists of the database's name and the publication's.
-    fn id_part_count(&self) -> usize {
-        2
+    fn id_parts(&self) -> &'static [&'static str] {
+        &["database", "name"]
     }
 
     fn immutable_properties(&self) -> &'static [&'static str] {
         &["database", "name", "allTables"]
-    }
-
-    /// If the outcome of a create is unknown, the object is looked up by these properties.
-    fn capabilities(&self) -> TypeCapabilities {
-        with_lookup_by(&["database", "name"])
     }
 
     fn check(&self, desired: &Json) -> Result<(), Failure> {

@@ -160,11 +160,7 @@ impl Kind for Role {
         "POSTGRES::Server::Role"
     }
 
-    fn id_part_count(&self) -> usize {
-        1
-    }
-
-    fn immutable_properties(&self) -> &'static [&'static str] {
+    fn id_parts(&self) -> &'static [&'static str] {
         &["name"]
     }
 

@@ -43,11 +43,7 @@ impl Kind for Schema {
         "POSTGRES::Database::Schema"
     }
 
-    fn id_part_count(&self) -> usize {
-        2
-    }
-
-    fn immutable_properties(&self) -> &'static [&'static str] {
+    fn id_parts(&self) -> &'static [&'static str] {
         &["database", "name"]
     }
 

@@ -31,8 +31,8 @@ impl Kind for Table {
         "POSTGRES::Database::Table"
     }
 
-    fn id_part_count(&self) -> usize {
-        3
+    fn id_parts(&self) -> &'static [&'static str] {
+        &["database", "schema", "name"]
     }
 
     fn immutable_properties(&self) -> &'static [&'static str] {
