@@ -233,7 +233,9 @@ impl Call {
                         .ok_or_else(deleted_meanwhile)?;
                 }
                 let owner_change = OwnerChange::before(&session, &current, change.desired).await?;
-                kind.update(&session, id, &current, change).await.map_err(Failure::of_update)?;
+                kind.update(&session, id, &change.with_current(&current))
+                    .await
+                    .map_err(Failure::of_update)?;
                 let mut replaced = prior.get(REPLACED).cloned();
                 if let Some(owner_change) = owner_change {
                     let response = self.undo.as_ref().unwrap_or(prior);

@@ -6,8 +6,11 @@ use formwork_plugin::UpdateRequest;
 use serde::de::DeserializeOwned;
 use std::collections::BTreeSet;
 
-/// The desired properties of a create or an update, and those that it removes.
+/// The current and the desired properties of a create or an update, and those that it removes.
+#[derive(Clone)]
 pub(crate) struct Change<'a> {
+    /// The object's properties, in the declared spelling where that means the same. Null until it has been read.
+    pub(crate) current: &'a Json,
     /// The desired properties.
     pub(crate) desired: &'a Json,
     /// Properties that were declared and are no longer.
@@ -28,6 +31,7 @@ impl<'a> Change<'a> {
             (removes && desired.get(path).is_none()).then_some(path)
         });
         Self {
+            current: &Json::Null,
             desired,
             removed: removed.collect(),
             is_repeat: patch.as_array().is_some_and(Vec::is_empty),
@@ -37,7 +41,12 @@ impl<'a> Change<'a> {
 
     /// The change of a create, which removes nothing.
     pub(crate) fn for_create(desired: &'a Json) -> Self {
-        Self { desired, removed: BTreeSet::new(), is_repeat: false, is_undo: false }
+        Self::new(desired, &Json::Null)
+    }
+
+    /// The same change, of an object that has these properties.
+    pub(crate) fn with_current(&self, current: &'a Json) -> Self {
+        Self { current, ..self.clone() }
     }
 
     /// The value to set for a property: the declared one, or the default if its declaration was removed. `None` if it

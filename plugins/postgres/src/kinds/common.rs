@@ -10,11 +10,11 @@ use formwork_model::Json;
 pub(super) async fn set_owner(
     session: &Session,
     object: &str,
+    change: &Change<'_>,
     owner: Option<&Name>,
-    current: Option<&Json>,
 ) -> Result<(), Failure> {
     match owner {
-        Some(owner) if text_of(current, "owner") != Some(owner.as_str()) => {
+        Some(owner) if change.current["owner"] != owner.as_str() => {
             session.run(&format!("ALTER {object} OWNER TO {}", owner.quoted())).await
         }
         _ => Ok(()),
@@ -27,19 +27,23 @@ pub(super) async fn set_comment(
     object: &str,
     change: &Change<'_>,
     comment: Option<&Text>,
-    current: Option<&Json>,
 ) -> Result<(), Failure> {
     // A comment that was never declared is left alone. One whose declaration was removed is cleared.
     let Some(comment) = change.wanted("comment", comment.map(Some), None) else { return Ok(()) };
+    replace_comment(session, object, change.current, comment).await
+}
+
+/// Sets or clears the comment of an object with the `current` properties, if that differs.
+pub(super) async fn replace_comment(
+    session: &Session,
+    object: &str,
+    current: &Json,
+    comment: Option<&Text>,
+) -> Result<(), Failure> {
     // An empty comment is none.
     let comment = comment.filter(|comment| !comment.as_str().is_empty());
-    if text_of(current, "comment") == comment.map(Text::as_str) {
+    if current["comment"].as_str() == comment.map(Text::as_str) {
         return Ok(());
     }
     session.run(&format!("COMMENT ON {object} IS {}", literal_or_null(comment))).await
-}
-
-/// A string property.
-pub(super) fn text_of<'a>(current: Option<&'a Json>, name: &str) -> Option<&'a str> {
-    current?.get(name)?.as_str()
 }

@@ -1,7 +1,7 @@
 //! The resource type `POSTGRES::Server::Database`. PostgreSQL creates, moves and drops a database only outside a
 //! transaction, so this type has its own care for interrupted calls.
 
-use super::common::{set_comment, set_owner, text_of};
+use super::common::{set_comment, set_owner};
 use super::settings::{self, Settings};
 use super::{Kind, irreplaceable};
 use crate::borrow;
@@ -97,9 +97,9 @@ impl Properties {
                 .run(&format!("ALTER DATABASE {} RENAME TO {}", staged.quoted(), self.name.quoted()))
                 .await?;
             let open = if self.allow_connections.is_none() { " ALLOW_CONNECTIONS true" } else { "" };
-            session.run(&format!("ALTER {object} WITH{open}{}", self.options(&[]))).await?;
-            self.complete(session, change, None).await?;
-            set_owner(session, &object, self.owner.as_ref(), None).await
+            session.run(&format!("ALTER {object} WITH{open}{}", self.options(change))).await?;
+            self.complete(session, change).await?;
+            set_owner(session, &object, change, self.owner.as_ref()).await
         };
         let outcome = finish.await;
         // Roll back, and drop the temporary database.
@@ -110,28 +110,23 @@ impl Properties {
         outcome
     }
 
-    /// The options that CREATE and ALTER DATABASE have in common, except those in `same`, which are unchanged.
-    fn options(&self, same: &[&str]) -> String {
+    /// The options that CREATE and ALTER DATABASE have in common, except those that are unchanged.
+    fn options(&self, change: &Change<'_>) -> String {
         let options = [
             ("connectionLimit", "CONNECTION LIMIT", self.connection_limit.map(|limit| limit.to_string())),
             ("allowConnections", "ALLOW_CONNECTIONS", self.allow_connections.map(|allow| allow.to_string())),
             ("isTemplate", "IS_TEMPLATE", self.is_template.map(|is| is.to_string())),
         ];
-        let new = options.into_iter().filter(|(name, ..)| !same.contains(name));
+        let new =
+            options.into_iter().filter(|(name, ..)| change.desired.get(*name) != change.current.get(*name));
         new.filter_map(|(_, keyword, value)| Some(format!(" {keyword} {}", value?))).collect()
     }
 
     /// Sets the settings and the comment, which needs separate statements.
-    async fn complete(
-        &self,
-        session: &Session,
-        change: &Change<'_>,
-        current: Option<&Json>,
-    ) -> Result<(), Failure> {
+    async fn complete(&self, session: &Session, change: &Change<'_>) -> Result<(), Failure> {
         let object = self.object();
-        let wanted = change.wanted("settings", self.settings.clone(), Settings::new());
-        settings::set(session, &object, wanted, current).await?;
-        set_comment(session, &object, change, self.comment.as_ref(), current).await
+        settings::set(session, &object, change, self.settings.as_ref()).await?;
+        set_comment(session, &object, change, self.comment.as_ref()).await
     }
 }
 
@@ -215,7 +210,7 @@ impl Kind for Database {
         if declared.is_one_statement(session).await? {
             let owner = declared.owner.as_ref().map(|owner| format!(" OWNER {}", owner.quoted()));
             let create = declared.create_as(&declared.name);
-            let options = declared.options(&[]);
+            let options = declared.options(change);
             session
                 .create_outside_transaction(&format!("{create}{}{options}", owner.unwrap_or_default()))
                 .await?;
@@ -249,9 +244,9 @@ impl Kind for Database {
         declared: &Json,
     ) -> Result<(), Failure> {
         settings::respell(found, declared);
-        let other = text_of(Some(declared), "encoding").map(str::to_owned);
+        let other = declared["encoding"].as_str().map(str::to_owned);
         let same = "SELECT WHERE pg_char_to_encoding($1::text::name) = pg_char_to_encoding($2::text::name)";
-        if let (Some(one), Some(other)) = (text_of(Some(found), "encoding"), other)
+        if let (Some(one), Some(other)) = (found["encoding"].as_str(), other)
             && session.any(same, &[&one, &other.as_str()]).await?
         {
             found["encoding"] = other.into();
@@ -259,29 +254,19 @@ impl Kind for Database {
         Ok(())
     }
 
-    async fn update(
-        &self,
-        session: &Session,
-        id: &Id,
-        current: &Json,
-        change: &Change<'_>,
-    ) -> Result<(), Failure> {
+    async fn update(&self, session: &Session, id: &Id, change: &Change<'_>) -> Result<(), Failure> {
         let declared: Properties = read(change.desired)?;
-        let same: Vec<_> = ["connectionLimit", "allowConnections", "isTemplate"]
-            .into_iter()
-            .filter(|name| change.desired.get(*name) == current.get(*name))
-            .collect();
-        let options = declared.options(&same);
+        let options = declared.options(change);
         if !options.is_empty() {
             session.run(&format!("ALTER {} WITH{options}", declared.object())).await?;
         }
-        set_owner(session, &declared.object(), declared.owner.as_ref(), Some(current)).await?;
-        declared.complete(session, change, Some(current)).await?;
+        set_owner(session, &declared.object(), change, declared.owner.as_ref()).await?;
+        declared.complete(session, change).await?;
         // The target's user must still be able to connect once it has given its borrowed roles back.
         borrow::keep_access(session, &declared.name).await?;
         // A move to another tablespace comes last, since it commits the transaction. It allows no connections.
         match &declared.tablespace {
-            Some(tablespace) if text_of(Some(current), "tablespace") != Some(tablespace.as_str()) => {
+            Some(tablespace) if change.current["tablespace"] != tablespace.as_str() => {
                 session.pool().close_idle(id.part(0));
                 let sql = format!("ALTER {} SET TABLESPACE {}", declared.object(), tablespace.quoted());
                 session.run_outside_transaction(&sql).await
@@ -293,8 +278,7 @@ impl Kind for Database {
     /// True for a delete, and for an update that moves the database to another tablespace.
     fn leaves_transaction(&self, update: Option<(&Json, &Json)>) -> bool {
         update.is_none_or(|(prior, desired)| {
-            text_of(Some(desired), "tablespace")
-                .is_some_and(|to| text_of(Some(prior), "tablespace") != Some(to))
+            desired["tablespace"].as_str().is_some_and(|to| prior["tablespace"].as_str() != Some(to))
         })
     }
 

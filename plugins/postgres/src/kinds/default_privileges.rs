@@ -257,13 +257,7 @@ impl Kind for DefaultPrivileges {
         Ok(Some(properties))
     }
 
-    async fn update(
-        &self,
-        session: &Session,
-        id: &Id,
-        _current: &Json,
-        change: &Change<'_>,
-    ) -> Result<(), Failure> {
+    async fn update(&self, session: &Session, id: &Id, change: &Change<'_>) -> Result<(), Failure> {
         let declared: Properties = read(change.desired)?;
         let wanted = declared.privilege_set()?;
         let found = ResolvedDefaults::find(session, id).await?.map_err(|what| Failure::gone(&what))?;

@@ -1,7 +1,6 @@
 //! The resource type `POSTGRES::Database::Extension`: an installed extension, with its version and schema.
 
 use super::Kind;
-use super::common::text_of;
 use crate::failure::Failure;
 use crate::id::Id;
 use crate::properties::{Change, read};
@@ -69,23 +68,17 @@ impl Kind for Extension {
     }
 
     /// Updates the extension to the declared version, and moves it to the declared schema.
-    async fn update(
-        &self,
-        session: &Session,
-        _id: &Id,
-        current: &Json,
-        change: &Change<'_>,
-    ) -> Result<(), Failure> {
+    async fn update(&self, session: &Session, _id: &Id, change: &Change<'_>) -> Result<(), Failure> {
         let declared: Properties = read(change.desired)?;
         let name = declared.name.quoted();
         match &declared.version {
-            Some(version) if text_of(Some(current), "version") != Some(version.as_str()) => {
+            Some(version) if change.current["version"] != version.as_str() => {
                 session.run(&format!("ALTER EXTENSION {name} UPDATE TO {}", version.literal())).await?;
             }
             _ => {}
         }
         match &declared.schema {
-            Some(schema) if text_of(Some(current), "schema") != Some(schema.as_str()) => {
+            Some(schema) if change.current["schema"] != schema.as_str() => {
                 session.run(&format!("ALTER EXTENSION {name} SET SCHEMA {}", schema.quoted())).await
             }
             _ => Ok(()),

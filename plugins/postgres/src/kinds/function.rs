@@ -192,15 +192,10 @@ impl Definition {
     }
 
     /// Sets the owner and the comment, which need statements of their own.
-    async fn complete(
-        &self,
-        session: &Session,
-        change: &Change<'_>,
-        current: Option<&Json>,
-    ) -> Result<(), Failure> {
+    async fn complete(&self, session: &Session, change: &Change<'_>) -> Result<(), Failure> {
         let object = format!("FUNCTION {}({})", self.name(), self.signature());
-        set_owner(session, &object, self.properties.owner.as_ref(), current).await?;
-        set_comment(session, &object, change, self.properties.comment.as_ref(), current).await
+        set_owner(session, &object, change, self.properties.owner.as_ref()).await?;
+        set_comment(session, &object, change, self.properties.comment.as_ref()).await
     }
 }
 
@@ -271,7 +266,7 @@ impl Kind for Function {
         let definition = Definition::read(session, change.desired).await?;
         let sql = format!("CREATE {}", definition.create(&definition.name())?);
         definition.run(session, &sql).await?;
-        definition.complete(session, change, None).await?;
+        definition.complete(session, change).await?;
         let Properties { database, schema, name, .. } = &definition.properties;
         Ok(Id::from_parts([database.as_str(), schema.as_str(), name.as_str(), &definition.signature()]))
     }
@@ -320,13 +315,7 @@ impl Kind for Function {
     }
 
     /// Replaces the function's definition. The types of its input arguments cannot change.
-    async fn update(
-        &self,
-        session: &Session,
-        id: &Id,
-        current: &Json,
-        change: &Change<'_>,
-    ) -> Result<(), Failure> {
+    async fn update(&self, session: &Session, id: &Id, change: &Change<'_>) -> Result<(), Failure> {
         let definition = Definition::read(session, change.desired).await?;
         if definition.signature() != id.part(3) {
             let message = format!(
@@ -338,7 +327,7 @@ impl Kind for Function {
         }
         let sql = format!("CREATE OR REPLACE {}", definition.create(&definition.name())?);
         definition.run(session, &sql).await?;
-        definition.complete(session, change, Some(current)).await
+        definition.complete(session, change).await
     }
 
     async fn delete(&self, session: &Session, id: &Id) -> Result<(), Failure> {

@@ -303,13 +303,7 @@ impl Kind for Grant {
         Ok(())
     }
 
-    async fn update(
-        &self,
-        session: &Session,
-        id: &Id,
-        _current: &Json,
-        change: &Change<'_>,
-    ) -> Result<(), Failure> {
+    async fn update(&self, session: &Session, id: &Id, change: &Change<'_>) -> Result<(), Failure> {
         let declared: Properties = read(change.desired)?;
         let wanted = declared.privilege_set()?;
         let found = Key::of_id(id)?.find(session).await?.map_err(|what| Failure::gone(&what))?;

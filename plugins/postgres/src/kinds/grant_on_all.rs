@@ -349,13 +349,7 @@ impl Kind for GrantOnAll {
         true
     }
 
-    async fn update(
-        &self,
-        session: &Session,
-        id: &Id,
-        _current: &Json,
-        change: &Change<'_>,
-    ) -> Result<(), Failure> {
+    async fn update(&self, session: &Session, id: &Id, change: &Change<'_>) -> Result<(), Failure> {
         let declared: Properties = read(change.desired)?;
         let found = ResolvedSchemaGrant::find(session, id).await?.map_err(|what| Failure::gone(&what))?;
         let wanted = declared.privilege_set()?.expanded(session, found.kind.letter()).await?;

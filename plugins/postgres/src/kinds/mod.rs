@@ -118,13 +118,7 @@ pub(crate) trait Kind: Send + Sync {
     }
 
     /// Brings an object from its current to its desired properties.
-    async fn update(
-        &self,
-        session: &Session,
-        id: &Id,
-        current: &Json,
-        change: &Change<'_>,
-    ) -> Result<(), Failure>;
+    async fn update(&self, session: &Session, id: &Id, change: &Change<'_>) -> Result<(), Failure>;
 
     /// Whether an update (`Some` of the prior and the desired properties) or a delete (`None`) may run a statement
     /// outside a transaction.

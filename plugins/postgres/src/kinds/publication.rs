@@ -1,7 +1,7 @@
 //! The resource type `POSTGRES::Database::Publication`: the tables and operations that logical replication publishes.
 
 use super::Kind;
-use super::common::{set_comment, set_owner, text_of};
+use super::common::{set_comment, set_owner};
 use crate::expression::Expression;
 use crate::failure::Failure;
 use crate::id::Id;
@@ -171,8 +171,8 @@ impl Kind for Publication {
     async fn create(&self, session: &Session, change: &Change<'_>) -> Result<Id, Failure> {
         let declared = Properties::read(change.desired)?;
         session.run(&declared.create(&declared.name.quoted())).await?;
-        set_owner(session, &declared.sql_name(), declared.owner.as_ref(), None).await?;
-        set_comment(session, &declared.sql_name(), change, declared.comment.as_ref(), None).await?;
+        set_owner(session, &declared.sql_name(), change, declared.owner.as_ref()).await?;
+        set_comment(session, &declared.sql_name(), change, declared.comment.as_ref()).await?;
         Ok(Id::from_parts([declared.database.as_str(), declared.name.as_str()]))
     }
 
@@ -219,13 +219,7 @@ impl Kind for Publication {
         Ok(())
     }
 
-    async fn update(
-        &self,
-        session: &Session,
-        _id: &Id,
-        current: &Json,
-        change: &Change<'_>,
-    ) -> Result<(), Failure> {
+    async fn update(&self, session: &Session, _id: &Id, change: &Change<'_>) -> Result<(), Failure> {
         let declared = Properties::read(change.desired)?;
         let object = declared.sql_name();
         // Whether a property is declared, or its declaration has just been removed.
@@ -234,7 +228,7 @@ impl Kind for Publication {
             let members = declared.members_clause();
             // `SET` needs at least one member, so the current ones are dropped one by one.
             if members.is_empty() {
-                for sql in drop_member_statements(&object, current)? {
+                for sql in drop_member_statements(&object, change.current)? {
                     session.run(&sql).await?;
                 }
             } else {
@@ -248,8 +242,8 @@ impl Kind for Publication {
         if !options.is_empty() {
             session.run(&format!("ALTER {object} SET ({options})")).await?;
         }
-        set_owner(session, &object, declared.owner.as_ref(), Some(current)).await?;
-        set_comment(session, &object, change, declared.comment.as_ref(), Some(current)).await
+        set_owner(session, &object, change, declared.owner.as_ref()).await?;
+        set_comment(session, &object, change, declared.comment.as_ref()).await
     }
 
     async fn delete(&self, session: &Session, id: &Id) -> Result<(), Failure> {
@@ -269,8 +263,8 @@ fn drop_member_statements(object: &str, current: &Json) -> Result<Vec<String>, F
         |text: Option<&str>| Name::try_from(text.unwrap_or_default().to_owned()).map_err(Failure::invalid);
     let mut sql = Vec::new();
     for table in current.get("tables").and_then(Json::as_array).into_iter().flatten() {
-        let schema = name(text_of(Some(table), "schema"))?;
-        let table = name(text_of(Some(table), "name"))?;
+        let schema = name(table["schema"].as_str())?;
+        let table = name(table["name"].as_str())?;
         sql.push(format!("ALTER {object} DROP TABLE {}", qualified(&schema, &table)));
     }
     for schema in current.get("schemas").and_then(Json::as_array).into_iter().flatten() {

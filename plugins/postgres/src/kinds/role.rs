@@ -55,7 +55,7 @@ impl DeclaredRole {
 
     /// The options of CREATE ROLE or ALTER ROLE that differ from the current ones. PostgreSQL requires more
     /// privileges for some options, even if their values are unchanged.
-    fn options(&self, session: &Session, change: &Change<'_>, current: Option<&Json>) -> String {
+    fn options(&self, session: &Session, change: &Change<'_>) -> String {
         let of = &self.properties;
         let flags = [
             ("login", "LOGIN", of.login, false),
@@ -66,9 +66,7 @@ impl DeclaredRole {
             ("replication", "REPLICATION", of.replication, false),
             ("bypassRls", "BYPASSRLS", of.bypass_rls, false),
         ];
-        let now = |name: &str, default: Json| {
-            current.and_then(|current| current.get(name)).cloned().unwrap_or(default)
-        };
+        let now = |name: &str, default: Json| change.current.get(name).cloned().unwrap_or(default);
         // `change.wanted` gives the declared value, or the default if the declaration was removed. A property that was
         // never declared is left alone.
         let mut options = String::new();
@@ -105,20 +103,14 @@ impl DeclaredRole {
     }
 
     /// Sets the memberships, the settings and the comment, which need statements of their own.
-    async fn complete(
-        &self,
-        session: &Session,
-        change: &Change<'_>,
-        current: Option<&Json>,
-    ) -> Result<(), Failure> {
+    async fn complete(&self, session: &Session, change: &Change<'_>) -> Result<(), Failure> {
         let of = &self.properties;
         if let Some(wanted) = change.wanted("memberOf", of.member_of.clone(), Vec::new()) {
             membership::set(session, &of.name, &wanted).await?;
         }
         let object = format!("ROLE {}", of.name.quoted());
-        let wanted = change.wanted("settings", of.settings.clone(), Settings::new());
-        settings::set(session, &object, wanted, current).await?;
-        set_comment(session, &object, change, of.comment.as_ref(), current).await
+        settings::set(session, &object, change, of.settings.as_ref()).await?;
+        set_comment(session, &object, change, of.comment.as_ref()).await
     }
 }
 
@@ -182,9 +174,9 @@ impl Kind for Role {
     async fn create(&self, session: &Session, change: &Change<'_>) -> Result<Id, Failure> {
         let declared = DeclaredRole::read(change.desired)?;
         let name = &declared.properties.name;
-        let options = declared.options(session, change, None);
+        let options = declared.options(session, change);
         session.run(&format!("CREATE ROLE {}{options}", name.quoted())).await?;
-        declared.complete(session, change, None).await?;
+        declared.complete(session, change).await?;
         Ok(Id::from_parts([name.as_str()]))
     }
 
@@ -238,19 +230,13 @@ impl Kind for Role {
         Ok(())
     }
 
-    async fn update(
-        &self,
-        session: &Session,
-        _id: &Id,
-        current: &Json,
-        change: &Change<'_>,
-    ) -> Result<(), Failure> {
+    async fn update(&self, session: &Session, _id: &Id, change: &Change<'_>) -> Result<(), Failure> {
         let declared = DeclaredRole::read(change.desired)?;
-        let options = declared.options(session, change, Some(current));
+        let options = declared.options(session, change);
         if !options.is_empty() {
             session.run(&format!("ALTER ROLE {}{options}", declared.properties.name.quoted())).await?;
         }
-        declared.complete(session, change, Some(current)).await
+        declared.complete(session, change).await
     }
 
     async fn delete(&self, session: &Session, id: &Id) -> Result<(), Failure> {

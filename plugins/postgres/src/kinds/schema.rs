@@ -63,12 +63,12 @@ impl Kind for Schema {
     async fn create(&self, session: &Session, change: &Change<'_>) -> Result<Id, Failure> {
         let declared: Properties = read(change.desired)?;
         if declared.is_unused_default(session).await? {
-            set_owner(session, &declared.object(), declared.owner.as_ref(), None).await?;
+            set_owner(session, &declared.object(), change, declared.owner.as_ref()).await?;
         } else {
             let owner = declared.owner.as_ref().map(|owner| format!(" AUTHORIZATION {}", owner.quoted()));
             session.run(&format!("CREATE {}{}", declared.object(), owner.unwrap_or_default())).await?;
         }
-        set_comment(session, &declared.object(), change, declared.comment.as_ref(), None).await?;
+        set_comment(session, &declared.object(), change, declared.comment.as_ref()).await?;
         Ok(Id::from_parts([declared.database.as_str(), declared.name.as_str()]))
     }
 
@@ -84,16 +84,10 @@ impl Kind for Schema {
         session.json(query, &[&id.part(1)]).await
     }
 
-    async fn update(
-        &self,
-        session: &Session,
-        _id: &Id,
-        current: &Json,
-        change: &Change<'_>,
-    ) -> Result<(), Failure> {
+    async fn update(&self, session: &Session, _id: &Id, change: &Change<'_>) -> Result<(), Failure> {
         let declared: Properties = read(change.desired)?;
-        set_owner(session, &declared.object(), declared.owner.as_ref(), Some(current)).await?;
-        set_comment(session, &declared.object(), change, declared.comment.as_ref(), Some(current)).await
+        set_owner(session, &declared.object(), change, declared.owner.as_ref()).await?;
+        set_comment(session, &declared.object(), change, declared.comment.as_ref()).await
     }
 
     async fn delete(&self, session: &Session, id: &Id) -> Result<(), Failure> {

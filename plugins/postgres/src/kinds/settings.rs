@@ -1,6 +1,7 @@
 //! Settings of roles and databases: `ALTER … SET`.
 
 use crate::failure::Failure;
+use crate::properties::Change;
 use crate::session::Session;
 use crate::sql::{Name, Text, literal};
 use formwork_model::Json;
@@ -32,13 +33,13 @@ pub(super) fn query(role: &str, database: &str) -> String {
 pub(super) async fn set(
     session: &Session,
     object: &str,
-    wanted: Option<Settings>,
-    current: Option<&Json>,
+    change: &Change<'_>,
+    declared: Option<&Settings>,
 ) -> Result<(), Failure> {
     // Settings that were never declared are left alone.
-    let Some(wanted) = wanted else { return Ok(()) };
+    let Some(wanted) = change.wanted("settings", declared.cloned(), Settings::new()) else { return Ok(()) };
     let none = serde_json::Map::new();
-    let current = current.and_then(|current| current.get("settings")?.as_object()).unwrap_or(&none);
+    let current = change.current["settings"].as_object().unwrap_or(&none);
     for name in current.keys().filter(|name| !wanted.contains_key(*name)) {
         session.run(&format!("ALTER {object} RESET {}", variable(name)?)).await?;
     }

@@ -5,21 +5,20 @@ use super::found::{elements, named};
 use super::widening::is_widening;
 use super::{data, serial};
 use crate::failure::Failure;
+use crate::kinds::common::replace_comment;
 use crate::properties::Change;
 use crate::session::Session;
-use crate::sql::{Name, literal_or_null, qualified};
+use crate::sql::{Name, qualified};
 use formwork_model::{Json, same};
 
-/// Alters a table, except for its owner and comment. `current` has the declared
-/// spelling wherever it means the same.
+/// Alters a table, except for its owner and comment.
 pub(super) async fn change(
     session: &Session,
     declared: &Properties,
-    current: &Json,
     change: &Change<'_>,
 ) -> Result<(), Failure> {
     let table = declared.table();
-    let parts = Parts::new(declared, current, change);
+    let parts = Parts { declared, change };
     // Drop the old constraints and indexes, then alter the columns, and then add the new ones.
     for sql in parts.drops(&table, &declared.schema)? {
         session.run(&sql).await?;
@@ -27,7 +26,7 @@ pub(super) async fn change(
     session.set_search_path(&declared.schema).await?;
     // Types and expressions are resolved in the table's schema.
     let types = declared.types(session).await?;
-    let (columns, losses) = column_actions(declared, &types, current, change.desired)?;
+    let (columns, losses) = column_actions(declared, &types, change)?;
     if !losses.is_empty() && declared.allow_data_loss != Some(true) {
         data::lock(session, &table).await?;
         if let Some(message) = refusal(&data::with_data(session, &table, &losses).await?) {
@@ -35,7 +34,7 @@ pub(super) async fn change(
         }
     }
     if !columns.is_empty() {
-        let sequences = serial::create_missing(session, declared, &types, current).await?;
+        let sequences = serial::create_missing(session, declared, &types, change.current).await?;
         session.run(&format!("ALTER TABLE {table} {}", columns.join(", "))).await?;
         serial::attach(session, &table, &sequences).await?;
     }
@@ -47,13 +46,8 @@ pub(super) async fn change(
         session.run(&sql).await?;
     }
     session.reset_search_path().await?;
-    for sql in options(declared, &table, current, change) {
-        session.run(&sql).await?;
-    }
-    for sql in column_comments(declared, &table, Some(current)) {
-        session.run(&sql).await?;
-    }
-    Ok(())
+    set_options(session, declared, change).await?;
+    set_column_comments(session, declared, change.current).await
 }
 
 /// Adds the keys, indexes, options and column comments of a table that was just created.
@@ -62,37 +56,26 @@ pub(super) async fn complete(
     declared: &Properties,
     change: &Change<'_>,
 ) -> Result<(), Failure> {
-    let nothing = Json::Null;
     let table = declared.table();
     session.set_search_path(&declared.schema).await?;
-    for (list, sql) in Parts::new(declared, &nothing, change).additions(&table) {
+    for (list, sql) in (Parts { declared, change }).additions(&table) {
         // The checks are in the statement that makes the table.
         if list != "checks" {
             session.run(&sql).await?;
         }
     }
     session.reset_search_path().await?;
-    for sql in options(declared, &table, &nothing, change) {
-        session.run(&sql).await?;
-    }
-    for sql in column_comments(declared, &table, None) {
-        session.run(&sql).await?;
-    }
-    Ok(())
+    set_options(session, declared, change).await?;
+    set_column_comments(session, declared, change.current).await
 }
 
 /// The current and the declared constraints and indexes of a table.
 pub(super) struct Parts<'a> {
-    declared: &'a Properties,
-    current: &'a Json,
-    change: &'a Change<'a>,
+    pub(super) declared: &'a Properties,
+    pub(super) change: &'a Change<'a>,
 }
 
 impl<'a> Parts<'a> {
-    pub(super) fn new(declared: &'a Properties, current: &'a Json, change: &'a Change<'a>) -> Self {
-        Self { declared, current, change }
-    }
-
     /// The declared parts of a list with their JSON; `None` where the list is not to be touched.
     fn wanted(&self, list: &str) -> Option<Vec<(&'a dyn Part, &'a Json)>> {
         fn parts<P: Part>(parts: &[P]) -> Vec<&dyn Part> {
@@ -115,7 +98,7 @@ impl<'a> Parts<'a> {
         let mut sql = Vec::new();
         for list in ["foreignKeys", "checks", "uniqueKeys", "indexes"] {
             let Some(wanted) = self.wanted(list) else { continue };
-            for element in elements(self.current, list) {
+            for element in elements(self.change.current, list) {
                 let kept = wanted.iter().any(|(_, wanted)| same(wanted, element));
                 if !kept {
                     let name = name_of(element)?;
@@ -128,7 +111,7 @@ impl<'a> Parts<'a> {
             }
         }
         // A changed primary key is dropped by its name, which `current` lacks if the declaration has none.
-        let now = self.current.get("primaryKey");
+        let now = self.change.current.get("primaryKey");
         let wanted = self.primary_key();
         if let (Some(now), Some(wanted)) = (now, wanted)
             && !same(wanted, now)
@@ -157,7 +140,7 @@ impl<'a> Parts<'a> {
         let Some(wanted) = self.primary_key() else { return Vec::new() };
         let is_freed = |column: &&Column| {
             let is_in = |key: &Json| elements(key, "columns").any(|name| name == column.name.as_str());
-            column.is_nullable() && is_in(&self.current["primaryKey"]) && !is_in(wanted)
+            column.is_nullable() && is_in(&self.change.current["primaryKey"]) && !is_in(wanted)
         };
         self.declared.columns.iter().filter(is_freed).collect()
     }
@@ -176,13 +159,13 @@ impl<'a> Parts<'a> {
         };
         // The primary key and the unique keys come before the foreign keys, which may refer to them.
         if let (Some(wanted), Some(key)) = (self.primary_key(), &self.declared.primary_key)
-            && !self.current.get("primaryKey").is_some_and(|now| same(wanted, now))
+            && !self.change.current.get("primaryKey").is_some_and(|now| same(wanted, now))
         {
             sql.push(("primaryKey", add(key)));
         }
         // A changed part counts as new, since `drops` has removed its old version.
         let is_new = |list: &str, wanted: &Json| {
-            !named(self.current, list, wanted).is_some_and(|element| same(wanted, element))
+            !named(self.change.current, list, wanted).is_some_and(|element| same(wanted, element))
         };
         for list in ["uniqueKeys", "checks", "foreignKeys"] {
             for (part, wanted) in self.wanted(list).unwrap_or_default() {
@@ -240,9 +223,9 @@ pub(super) fn refusal(losses: &[&Loss]) -> Option<String> {
 pub(super) fn column_actions(
     declared: &Properties,
     types: &[String],
-    current: &Json,
-    desired: &Json,
+    change: &Change<'_>,
 ) -> Result<(Vec<String>, Vec<Loss>), Failure> {
+    let Change { current, desired, .. } = change;
     let mut actions = Vec::new();
     let mut lost = Vec::new();
     for element in elements(current, "columns") {
@@ -334,28 +317,22 @@ impl ColumnChange<'_> {
     }
 }
 
-/// The `COMMENT ON COLUMN` statements for the comments that differ. `current` is `None` for a new table.
-fn column_comments(declared: &Properties, table: &str, current: Option<&Json>) -> Vec<String> {
-    let comment_of = |column: &Column| {
-        let columns = elements(current?, "columns");
-        let mut found =
-            columns.filter(|now| now.get("name").is_some_and(|name| name == column.name.as_str()));
-        found.next()?.get("comment")?.as_str()
-    };
-    let changed = declared.columns.iter().filter(|column| {
-        let wanted = column.comment.as_ref().map(crate::sql::Text::as_str);
-        comment_of(column) != wanted.filter(|comment| !comment.is_empty())
-    });
-    changed
-        .map(|column| {
-            let comment = column.comment.as_ref().filter(|comment| !comment.as_str().is_empty());
-            format!("COMMENT ON COLUMN {table}.{} IS {}", column.name.quoted(), literal_or_null(comment))
-        })
-        .collect()
+/// Sets the comments of the columns, where they differ.
+async fn set_column_comments(
+    session: &Session,
+    declared: &Properties,
+    current: &Json,
+) -> Result<(), Failure> {
+    for column in &declared.columns {
+        let now = elements(current, "columns").find(|now| now["name"] == column.name.as_str());
+        let object = format!("COLUMN {}.{}", declared.table(), column.name.quoted());
+        replace_comment(session, &object, now.unwrap_or(&Json::Null), column.comment.as_ref()).await?;
+    }
+    Ok(())
 }
 
-/// The statements that set `unlogged` and `rowLevelSecurity`, where they differ.
-fn options(declared: &Properties, table: &str, current: &Json, change: &Change<'_>) -> Vec<String> {
+/// Sets `unlogged` and `rowLevelSecurity`, where they differ.
+async fn set_options(session: &Session, declared: &Properties, change: &Change<'_>) -> Result<(), Failure> {
     let options = [
         ("unlogged", declared.unlogged, "SET UNLOGGED", "SET LOGGED"),
         (
@@ -365,12 +342,12 @@ fn options(declared: &Properties, table: &str, current: &Json, change: &Change<'
             "DISABLE ROW LEVEL SECURITY",
         ),
     ];
-    let mut sql = Vec::new();
+    let table = declared.table();
     for (name, declared, yes, no) in options {
         let Some(wanted) = change.wanted(name, declared, false) else { continue };
-        if current.get(name).and_then(Json::as_bool).unwrap_or(false) != wanted {
-            sql.push(format!("ALTER TABLE {table} {}", if wanted { yes } else { no }));
+        if change.current[name].as_bool().unwrap_or(false) != wanted {
+            session.run(&format!("ALTER TABLE {table} {}", if wanted { yes } else { no })).await?;
         }
     }
-    sql
+    Ok(())
 }

@@ -86,8 +86,8 @@ impl Kind for Table {
         // Keys, indexes, options and column comments need statements of their own.
         change::complete(session, &declared, change).await?;
         let object = format!("TABLE {table}");
-        set_owner(session, &object, declared.owner.as_ref(), None).await?;
-        set_comment(session, &object, change, declared.comment.as_ref(), None).await?;
+        set_owner(session, &object, change, declared.owner.as_ref()).await?;
+        set_comment(session, &object, change, declared.comment.as_ref()).await?;
         Ok(Id::from_parts([declared.database.as_str(), declared.schema.as_str(), declared.name.as_str()]))
     }
 
@@ -119,19 +119,13 @@ impl Kind for Table {
         Ok(Some(Id::from_parts([id.part(0), id.part(1), name.as_str()])))
     }
 
-    async fn update(
-        &self,
-        session: &Session,
-        _id: &Id,
-        current: &Json,
-        change: &Change<'_>,
-    ) -> Result<(), Failure> {
+    async fn update(&self, session: &Session, _id: &Id, change: &Change<'_>) -> Result<(), Failure> {
         let declared: Properties = read(change.desired)?;
         declared.check()?;
-        change::change(session, &declared, current, change).await?;
+        change::change(session, &declared, change).await?;
         let object = format!("TABLE {}", declared.table());
-        set_owner(session, &object, declared.owner.as_ref(), Some(current)).await?;
-        set_comment(session, &object, change, declared.comment.as_ref(), Some(current)).await
+        set_owner(session, &object, change, declared.owner.as_ref()).await?;
+        set_comment(session, &object, change, declared.comment.as_ref()).await
     }
 
     async fn ensure_empty(&self, session: &Session, id: &Id) -> Result<(), Failure> {

@@ -80,8 +80,8 @@ async fn review_table(
         spell_as_before(&mut current, prior, desired);
     }
     // The statements are built only to learn whether the apply would reject the change.
-    let change = Change::for_create(desired);
-    let drops = Parts::new(&declared, &current, &change).drops(&declared.table(), &declared.schema);
+    let change = Change::for_create(desired).with_current(&current);
+    let drops = Parts { declared: &declared, change: &change }.drops(&declared.table(), &declared.schema);
     let mut review = rejecting(Review::default(), drops.map(drop))?;
 
     session.set_search_path(&declared.schema).await?;
@@ -97,7 +97,7 @@ async fn review_table(
             found.ok().and_then(|mut found| found.pop()).unwrap_or_else(|| column.kind.as_str().to_owned()),
         );
     }
-    let losses = match column_actions(&declared, &types, &current, desired) {
+    let losses = match column_actions(&declared, &types, &change) {
         Ok((_, losses)) => losses,
         Err(failure) => return rejecting(review, Err(failure)),
     };
