@@ -42,7 +42,7 @@ pub(super) async fn change(
         let name = column.name.quoted();
         session.run(&format!("ALTER TABLE {table} ALTER COLUMN {name} DROP NOT NULL")).await?;
     }
-    for sql in parts.adds(&table) {
+    for (_, sql) in parts.additions(&table) {
         session.run(&sql).await?;
     }
     session.reset_search_path().await?;
@@ -116,14 +116,10 @@ impl<'a> Parts<'a> {
         if let (Some(now), Some(wanted)) = (now, wanted)
             && !same(wanted, now)
         {
-            let name = match now.get("name") {
-                Some(_) => name_of(now)?,
-                None => {
-                    return Err(Failure::invalid(
-                        "`primaryKey`: to change it, declare its current `name` first",
-                    ));
-                }
-            };
+            if now.get("name").is_none() {
+                return Err(Failure::invalid("`primaryKey`: to change it, declare its current `name` first"));
+            }
+            let name = name_of(now)?;
             sql.push(format!("ALTER TABLE {table} DROP CONSTRAINT {}", name.quoted()));
         }
         Ok(sql)
@@ -145,39 +141,24 @@ impl<'a> Parts<'a> {
         self.declared.columns.iter().filter(is_freed).collect()
     }
 
-    /// [`Self::additions`] without the names of the properties.
-    fn adds(&self, table: &str) -> Vec<String> {
-        self.additions(table).into_iter().map(|(_, sql)| sql).collect()
-    }
-
     /// The statements that add the parts that are new or changed, each with the name of its property.
     fn additions(&self, table: &str) -> Vec<(&'static str, String)> {
         let mut sql = Vec::new();
-        let add = |part: &dyn Part| {
-            let name = part.name().map_or_default(|name| format!("CONSTRAINT {} ", name.quoted()));
-            format!("ALTER TABLE {table} ADD {name}{}", part.definition(table))
-        };
         // The primary key and the unique keys come before the foreign keys, which may refer to them.
         if let (Some(wanted), Some(key)) = (self.primary_key(), &self.declared.primary_key)
             && !self.change.current.get("primaryKey").is_some_and(|now| same(wanted, now))
         {
-            sql.push(("primaryKey", add(key)));
+            sql.push(("primaryKey", key.create(table)));
         }
         // A changed part counts as new, since `drops` has removed its old version.
         let is_new = |list: &str, wanted: &Json| {
             !named(self.change.current, list, wanted).is_some_and(|element| same(wanted, element))
         };
-        for list in ["uniqueKeys", "checks", "foreignKeys"] {
+        for list in ["uniqueKeys", "checks", "foreignKeys", "indexes"] {
             for (part, wanted) in self.wanted(list).unwrap_or_default() {
                 if is_new(list, wanted) {
-                    sql.push((list, add(part)));
+                    sql.push((list, part.create(table)));
                 }
-            }
-        }
-        let indexes = self.declared.indexes.iter().flatten().zip(elements(self.change.desired, "indexes"));
-        for (index, wanted) in indexes {
-            if is_new("indexes", wanted) {
-                sql.push(("indexes", index.create(table)));
             }
         }
         sql

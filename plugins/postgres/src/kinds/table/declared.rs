@@ -123,11 +123,8 @@ struct IndexKey {
 
 /// A part of a table that has a name and is made and dropped as a whole.
 pub(super) trait Part {
-    /// Its name; `None` where PostgreSQL chooses one.
-    fn name(&self) -> Option<&Name>;
-
-    /// Its definition, as it follows CONSTRAINT and the name, or INDEX and the name.
-    fn definition(&self, table: &str) -> String;
+    /// The statement that adds it to a table.
+    fn create(&self, table: &str) -> String;
 }
 
 impl Properties {
@@ -168,11 +165,7 @@ impl Properties {
     /// columns' types in PostgreSQL's spelling.
     pub(super) fn create(&self, table: &str, types: &[String]) -> String {
         let columns = self.columns.iter().zip(types).map(|(column, kind)| column.definition(kind));
-        let checks = self
-            .checks
-            .iter()
-            .flatten()
-            .map(|check| format!("CONSTRAINT {} {}", check.name.quoted(), check.definition(table)));
+        let checks = self.checks.iter().flatten().map(Check::definition);
         let parts: Vec<_> = columns.chain(checks).collect();
         format!("TABLE {table} ({})", parts.join(", "))
     }
@@ -239,36 +232,27 @@ fn deferral(deferrable: Option<bool>, initially_deferred: Option<bool>) -> &'sta
 }
 
 impl Part for PrimaryKey {
-    fn name(&self) -> Option<&Name> {
-        self.name.as_ref()
-    }
-
-    fn definition(&self, _table: &str) -> String {
-        format!("PRIMARY KEY ({})", list(&self.columns))
+    fn create(&self, table: &str) -> String {
+        let name = self.name.as_ref().map_or_default(|name| format!("CONSTRAINT {} ", name.quoted()));
+        format!("ALTER TABLE {table} ADD {name}PRIMARY KEY ({})", list(&self.columns))
     }
 }
 
 impl Part for UniqueKey {
-    fn name(&self) -> Option<&Name> {
-        Some(&self.name)
-    }
-
-    fn definition(&self, _table: &str) -> String {
+    fn create(&self, table: &str) -> String {
         let nulls = nulls(self.nulls_not_distinct);
         let deferral = deferral(self.deferrable, self.initially_deferred);
-        format!("UNIQUE{nulls} ({}){deferral}", list(&self.columns))
+        let name = self.name.quoted();
+        format!("ALTER TABLE {table} ADD CONSTRAINT {name} UNIQUE{nulls} ({}){deferral}", list(&self.columns))
     }
 }
 
 impl Part for ForeignKey {
-    fn name(&self) -> Option<&Name> {
-        Some(&self.name)
-    }
-
-    fn definition(&self, _table: &str) -> String {
+    fn create(&self, table: &str) -> String {
         let action = |action: Option<Action>| action.unwrap_or(Action::Nothing).keyword();
         format!(
-            "FOREIGN KEY ({}) REFERENCES {} ({}) ON DELETE {} ON UPDATE {}{}",
+            "ALTER TABLE {table} ADD CONSTRAINT {} FOREIGN KEY ({}) REFERENCES {} ({}) ON DELETE {} ON UPDATE {}{}",
+            self.name.quoted(),
             list(&self.columns),
             qualified(&self.referenced_schema, &self.referenced_table),
             list(&self.referenced_columns),
@@ -280,24 +264,25 @@ impl Part for ForeignKey {
 }
 
 impl Part for Check {
-    fn name(&self) -> Option<&Name> {
-        Some(&self.name)
+    fn create(&self, table: &str) -> String {
+        format!("ALTER TABLE {table} ADD {}", self.definition())
     }
+}
 
-    fn definition(&self, _table: &str) -> String {
-        format!("CHECK {}", self.expression.sql())
+impl Check {
+    /// The constraint as CREATE TABLE and ADD take it.
+    fn definition(&self) -> String {
+        format!("CONSTRAINT {} CHECK {}", self.name.quoted(), self.expression.sql())
     }
 }
 
 impl Part for Index {
-    fn name(&self) -> Option<&Name> {
-        Some(&self.name)
-    }
-
-    fn definition(&self, table: &str) -> String {
+    fn create(&self, table: &str) -> String {
         let method = self.method.as_ref().map_or_else(|| "btree".to_owned(), Name::quoted);
         let keys: Vec<_> = self.keys.iter().map(IndexKey::sql).collect();
-        let mut sql = format!("ON {table} USING {method} ({})", keys.join(", "));
+        let unique = if self.unique == Some(true) { "UNIQUE " } else { "" };
+        let name = self.name.quoted();
+        let mut sql = format!("CREATE {unique}INDEX {name} ON {table} USING {method} ({})", keys.join(", "));
         if let Some(include) = self.include.as_ref().filter(|include| !include.is_empty()) {
             add(&mut sql, format_args!(" INCLUDE ({})", list(include)));
         }
@@ -306,14 +291,6 @@ impl Part for Index {
             add(&mut sql, format_args!(" WHERE {}", predicate.sql()));
         }
         sql
-    }
-}
-
-impl Index {
-    /// The `CREATE INDEX` statement for this index on a table.
-    pub(super) fn create(&self, table: &str) -> String {
-        let unique = if self.unique == Some(true) { "UNIQUE " } else { "" };
-        format!("CREATE {unique}INDEX {} {}", self.name.quoted(), self.definition(table))
     }
 }
 

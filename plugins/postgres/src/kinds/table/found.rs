@@ -1,6 +1,6 @@
 //! Reads a table from the catalog, and gives its types and expressions the declared spelling where they mean the same.
 
-use super::declared::Properties;
+use super::declared::{Part, Properties};
 use crate::align::align;
 use crate::failure::Failure;
 use crate::properties::read;
