@@ -3,30 +3,6 @@
 
 use formwork_model::{Json, same};
 
-/// The defaults of nested members, by name, at any depth.
-const DEFAULTS: [(&str, Scalar); 13] = [
-    ("comment", Scalar::Text("")),
-    ("nullable", Scalar::Bool(true)),
-    ("unique", Scalar::Bool(false)),
-    ("method", Scalar::Text("btree")),
-    ("nullsNotDistinct", Scalar::Bool(false)),
-    ("deferrable", Scalar::Bool(false)),
-    ("initiallyDeferred", Scalar::Bool(false)),
-    ("onDelete", Scalar::Text("NO ACTION")),
-    ("onUpdate", Scalar::Text("NO ACTION")),
-    ("mode", Scalar::Text("IN")),
-    ("include", Scalar::Nothing),
-    ("descending", Scalar::Bool(false)),
-    ("nullsFirst", Scalar::Bool(false)),
-];
-
-#[derive(Clone, Copy)]
-enum Scalar {
-    Bool(bool),
-    Text(&'static str),
-    Nothing,
-}
-
 /// Gives `found` the shape of `declared`: sets get the declared order, and defaults are present or absent as declared.
 pub(crate) fn align(found: &mut Json, declared: &Json) {
     let (Some(members), Some(wanted)) = (found.as_object_mut(), declared.as_object()) else { return };
@@ -91,19 +67,10 @@ fn align_list(name: &str, found: &mut Vec<Json>, declared: &[Json]) {
 
 /// Whether two list elements stand for the same thing: by schema and name if they have a name, and otherwise by value.
 fn is_same_element(found: &Json, declared: &Json) -> bool {
-    let name = |value: &Json, key: &str| value.get(key).and_then(Json::as_str).map(str::to_owned);
-    match (found, declared) {
-        (Json::Object(_), Json::Object(_)) => {
-            let found_name = name(found, "name");
-            let declared_name = name(declared, "name");
-            // Tables of a publication are told apart by their schema, too.
-            if found_name.is_some() {
-                found_name == declared_name && name(found, "schema") == name(declared, "schema")
-            } else {
-                same(found, declared)
-            }
-        }
-        _ => same(found, declared),
+    match found["name"].as_str() {
+        // Tables of a publication are told apart by their schema, too.
+        Some(name) => declared["name"] == name && found["schema"].as_str() == declared["schema"].as_str(),
+        None => same(found, declared),
     }
 }
 
@@ -116,16 +83,20 @@ fn is_empty_value(value: &Json) -> bool {
     }
 }
 
-/// Whether a member has its value in [`DEFAULTS`].
+/// Whether a nested member, at any depth, has its default value.
 fn is_default(name: &str, value: &Json) -> bool {
-    DEFAULTS.iter().any(|(known, default)| {
-        *known == name
-            && match default {
-                Scalar::Bool(default) => value == default,
-                Scalar::Text(default) => value == default,
-                Scalar::Nothing => is_empty_value(value),
-            }
-    })
+    match name {
+        "comment" => value == "",
+        "nullable" => value == true,
+        "unique" | "nullsNotDistinct" | "deferrable" | "initiallyDeferred" | "descending" | "nullsFirst" => {
+            value == false
+        }
+        "method" => value == "btree",
+        "onDelete" | "onUpdate" => value == "NO ACTION",
+        "mode" => value == "IN",
+        "include" => is_empty_value(value),
+        _ => false,
+    }
 }
 
 #[cfg(test)]

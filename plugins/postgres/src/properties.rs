@@ -1,6 +1,7 @@
 //! Declared properties, read strictly.
 
 use crate::failure::{Cause, Failure};
+use crate::sql::Name;
 use formwork_model::{Json, Path, Secret};
 use formwork_plugin::UpdateRequest;
 use serde::de::DeserializeOwned;
@@ -96,6 +97,11 @@ fn path(text: &str) -> Path {
         Some(Ok(index)) => path.index(index),
         _ => path.key(part),
     })
+}
+
+/// A name that comes from an id or from the catalog.
+pub(crate) fn parse_name(text: &str) -> Result<Name, Failure> {
+    Name::try_from(text.to_owned()).map_err(Failure::invalid)
 }
 
 /// A required string property.

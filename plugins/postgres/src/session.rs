@@ -301,12 +301,18 @@ impl Session {
         self.rows(sql, params).await?.iter().map(|row| Ok(row.try_get(0)?)).collect()
     }
 
+    /// The first column of the first row.
+    pub(crate) async fn first<T: FromSqlOwned>(
+        &self,
+        sql: &str,
+        params: &[Param<'_>],
+    ) -> Result<Option<T>, Failure> {
+        Ok(self.column(sql, params).await?.into_iter().next())
+    }
+
     /// The text in the first column of the first row.
     pub(crate) async fn text(&self, sql: &str, params: &[Param<'_>]) -> Result<Option<String>, Failure> {
-        match self.rows(sql, params).await?.first() {
-            Some(row) => Ok(row.try_get(0)?),
-            None => Ok(None),
-        }
+        Ok(self.first::<Option<String>>(sql, params).await?.flatten())
     }
 
     /// Whether a query has a row.

@@ -301,6 +301,5 @@ pub(super) async fn grantee_oid(session: &Session, role: &str) -> Result<Option<
     if role == PUBLIC {
         return Ok(Some(0));
     }
-    let rows = session.rows("SELECT oid FROM pg_roles WHERE rolname = $1", &[&role]).await?;
-    rows.first().map(|row| Ok(row.try_get(0)?)).transpose()
+    session.first("SELECT oid FROM pg_roles WHERE rolname = $1", &[&role]).await
 }

@@ -7,7 +7,7 @@ use super::{Kind, irreplaceable};
 use crate::borrow;
 use crate::failure::Failure;
 use crate::id::Id;
-use crate::properties::{Change, read};
+use crate::properties::{Change, parse_name, read};
 use crate::session::Session;
 use crate::sql::{Name, Text, add};
 use async_trait::async_trait;
@@ -86,7 +86,7 @@ impl Properties {
         }
         let nanos = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_nanos();
         let staged = format!("{}{nanos:x}", staging_prefix(self.name.as_str()));
-        let staged = Name::try_from(staged).map_err(Failure::invalid)?;
+        let staged = parse_name(&staged)?;
         session
             .run_outside_transaction(&format!("{} ALLOW_CONNECTIONS false", self.create_as(&staged)))
             .await?;
@@ -148,9 +148,7 @@ async fn drop_staged(session: &Session, name: &str) -> Result<(), Failure> {
     let left = "SELECT datname::text FROM pg_database \
         WHERE starts_with(datname::text, $1) AND NOT datallowconn AND pg_has_role(datdba, 'USAGE')";
     for staged in session.column::<String>(left, &[&staging_prefix(name).as_str()]).await? {
-        session
-            .run_outside_transaction(&drop_statement(&Name::try_from(staged).map_err(Failure::invalid)?))
-            .await?;
+        session.run_outside_transaction(&drop_statement(&parse_name(&staged)?)).await?;
     }
     Ok(())
 }
@@ -314,7 +312,7 @@ impl Kind for Database {
     /// Drops the database, and any temporary ones that interrupted creates have left.
     async fn delete(&self, session: &Session, id: &Id) -> Result<(), Failure> {
         if exists(session, id.part(0)).await? {
-            let name = Name::try_from(id.part(0).to_owned()).map_err(Failure::invalid)?;
+            let name = parse_name(id.part(0))?;
             session.pool().close_idle(id.part(0));
             session.run_outside_transaction(&drop_statement(&name)).await?;
         }

@@ -7,7 +7,7 @@ use super::acl::{
 use super::{Kind, with_lookup_by};
 use crate::failure::Failure;
 use crate::id::Id;
-use crate::properties::{Change, read};
+use crate::properties::{Change, parse_name, read};
 use crate::session::Session;
 use crate::sql::{Name, add};
 use async_trait::async_trait;
@@ -87,7 +87,6 @@ impl ResolvedDefaults {
         let schema_name = id.part(2);
         let role = id.part(4);
         let kind = ObjectType::from_keyword(id.part(3))?;
-        let name = |text: &str| Name::try_from(text.to_owned()).map_err(Failure::invalid);
         if owner_name == PUBLIC {
             return Err(Failure::invalid("`owner` must be a role"));
         }
@@ -97,7 +96,7 @@ impl ResolvedDefaults {
         let Some(grantee) = grantee_oid(session, role).await? else {
             return Ok(Err(format!("the role `{role}`")));
         };
-        let mut before = format!("ALTER DEFAULT PRIVILEGES FOR ROLE {} ", name(owner_name)?.quoted());
+        let mut before = format!("ALTER DEFAULT PRIVILEGES FOR ROLE {} ", parse_name(owner_name)?.quoted());
         // Without a schema, the defaults apply in all schemas, which the catalog records as the oid 0.
         let mut schema = 0;
         if !schema_name.is_empty() {
@@ -105,9 +104,9 @@ impl ResolvedDefaults {
                 session.rows("SELECT oid FROM pg_namespace WHERE nspname = $1", &[&schema_name]).await?;
             let Some(row) = rows.first() else { return Ok(Err(format!("the schema `{schema_name}`"))) };
             schema = row.try_get(0)?;
-            add(&mut before, format_args!("IN SCHEMA {} ", name(schema_name)?.quoted()));
+            add(&mut before, format_args!("IN SCHEMA {} ", parse_name(schema_name)?.quoted()));
         }
-        let granting = GrantTarget { before, object: kind.keyword().to_owned(), grantee: name(role)? };
+        let granting = GrantTarget { before, object: kind.keyword().to_owned(), grantee: parse_name(role)? };
         Ok(Ok(Self { kind, owner, schema, grantee, granting }))
     }
 

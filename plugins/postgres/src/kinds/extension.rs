@@ -3,7 +3,7 @@
 use super::Kind;
 use crate::failure::Failure;
 use crate::id::Id;
-use crate::properties::{Change, read};
+use crate::properties::{Change, parse_name, read};
 use crate::session::Session;
 use crate::sql::{Name, Text, add};
 use async_trait::async_trait;
@@ -86,7 +86,7 @@ impl Kind for Extension {
     }
 
     async fn delete(&self, session: &Session, id: &Id) -> Result<(), Failure> {
-        let name = Name::try_from(id.part(1).to_owned()).map_err(Failure::invalid)?;
+        let name = parse_name(id.part(1))?;
         session.run(&format!("DROP EXTENSION IF EXISTS {}", name.quoted())).await
     }
 

@@ -224,8 +224,7 @@ const FUNCTION: &str = "SELECT json_build_object('database', current_database(),
 async fn oid_of(session: &Session, id: &Id) -> Result<Option<u32>, Failure> {
     let sql = "SELECT p.oid FROM pg_proc AS p JOIN pg_namespace AS n ON n.oid = p.pronamespace \
         WHERE n.nspname = $1 AND p.proname = $2 AND oidvectortypes(p.proargtypes) = $3 AND p.prokind = 'f'";
-    let rows = session.rows(sql, &[&id.part(1), &id.part(2), &id.part(3)]).await?;
-    rows.first().map(|row| Ok(row.try_get(0)?)).transpose()
+    session.first(sql, &[&id.part(1), &id.part(2), &id.part(3)]).await
 }
 
 /// The declared properties with a body and the arguments' defaults. Prior properties lack those that are secret. They
@@ -300,9 +299,7 @@ impl Kind for Function {
         definition.run(session, &sql).await?;
         let of_shadow = "SELECT oid FROM pg_proc WHERE proname = 'formwork_shadow' \
             AND pronamespace = pg_my_temp_schema()";
-        let rows = session.rows(of_shadow, &[]).await?;
-        let Some(row) = rows.first() else { return Ok(()) };
-        let oid: u32 = row.try_get(0)?;
+        let Some(oid) = session.first::<u32>(of_shadow, &[]).await? else { return Ok(()) };
         let Some(mut shadow) = session.json(FUNCTION, &[&oid]).await? else { return Ok(()) };
         align(&mut shadow, declared);
         for name in spelled {

@@ -10,7 +10,7 @@ use super::{Kind, with_lookup_by};
 use crate::borrow;
 use crate::failure::Failure;
 use crate::id::Id;
-use crate::properties::{Change, read};
+use crate::properties::{Change, parse_name, read};
 use crate::session::Session;
 use crate::sql::{Name, Text, qualified};
 use async_trait::async_trait;
@@ -78,24 +78,23 @@ impl<'a> Key<'a> {
         let Some(grantee) = grantee_oid(session, role).await? else {
             return Ok(Err(format!("the role `{role}`")));
         };
-        let name = |text: &str| Name::try_from(text.to_owned()).map_err(Failure::invalid);
         let place = if kind == ObjectType::Function {
             // Spelled by PostgreSQL, with quotes where they are needed.
             session.text("SELECT $1::oid::regprocedure::text", &[&oid]).await?.unwrap_or_default()
         } else if kind.is_in_schema() {
-            qualified(&name(schema)?, &name(object)?)
+            qualified(&parse_name(schema)?, &parse_name(object)?)
         } else {
-            name(object)?.quoted()
+            parse_name(object)?.quoted()
         };
         let granting = GrantTarget {
             before: String::new(),
             object: format!("{} {place}", kind.keyword()),
-            grantee: name(role)?,
+            grantee: parse_name(role)?,
         };
         let (table, _, owner, _) = kind.catalog();
         let owners = session.column(&format!("SELECT {owner} FROM {table} WHERE oid = $1"), &[&oid]).await?;
         let Some(&owner) = owners.first() else { return Ok(Err(self.description())) };
-        Ok(Ok(ResolvedGrant { kind, oid, owner, name: name(object)?, grantee, arguments, granting }))
+        Ok(Ok(ResolvedGrant { kind, oid, owner, name: parse_name(object)?, grantee, arguments, granting }))
     }
 }
 

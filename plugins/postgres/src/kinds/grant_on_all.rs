@@ -6,7 +6,7 @@ use super::securable::ObjectType;
 use crate::borrow;
 use crate::failure::Failure;
 use crate::id::Id;
-use crate::properties::{Change, read};
+use crate::properties::{Change, parse_name, read};
 use crate::session::Session;
 use crate::sql::Name;
 use async_trait::async_trait;
@@ -91,7 +91,7 @@ impl ResolvedSchemaGrant {
         let Some(grantee) = grantee_oid(session, role).await? else {
             return Ok(Err(format!("the role `{role}`")));
         };
-        let role = Name::try_from(role.to_owned()).map_err(Failure::invalid)?;
+        let role = parse_name(role)?;
         Ok(Ok(Self { kind, schema, grantee, role }))
     }
 

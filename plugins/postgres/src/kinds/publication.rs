@@ -5,7 +5,7 @@ use super::common::{set_comment, set_owner};
 use crate::expression::Expression;
 use crate::failure::Failure;
 use crate::id::Id;
-use crate::properties::{Change, read};
+use crate::properties::{Change, parse_name, read};
 use crate::session::Session;
 use crate::sql::{Name, Text, add, list, qualified};
 use async_trait::async_trait;
@@ -247,7 +247,7 @@ impl Kind for Publication {
     }
 
     async fn delete(&self, session: &Session, id: &Id) -> Result<(), Failure> {
-        let name = Name::try_from(id.part(1).to_owned()).map_err(Failure::invalid)?;
+        let name = parse_name(id.part(1))?;
         session.run(&format!("DROP PUBLICATION IF EXISTS {}", name.quoted())).await
     }
 

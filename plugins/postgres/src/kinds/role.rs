@@ -7,7 +7,7 @@ use super::settings::{self, Settings};
 use crate::call::Call;
 use crate::failure::Failure;
 use crate::id::Id;
-use crate::properties::{Change, read};
+use crate::properties::{Change, parse_name, read};
 use crate::session::Session;
 use crate::sql::{Name, Text, add, literal};
 use crate::target::take_password;
@@ -240,7 +240,7 @@ impl Kind for Role {
     }
 
     async fn delete(&self, session: &Session, id: &Id) -> Result<(), Failure> {
-        let name = Name::try_from(id.part(0).to_owned()).map_err(Failure::invalid)?;
+        let name = parse_name(id.part(0))?;
         session.run(&format!("DROP ROLE IF EXISTS {}", name.quoted())).await
     }
 

@@ -4,7 +4,7 @@ use super::common::{set_comment, set_owner};
 use super::{Kind, irreplaceable, with_lookup_by};
 use crate::failure::Failure;
 use crate::id::Id;
-use crate::properties::{Change, read};
+use crate::properties::{Change, parse_name, read};
 use crate::session::Session;
 use crate::sql::{Name, Text};
 use async_trait::async_trait;
@@ -91,7 +91,7 @@ impl Kind for Schema {
     }
 
     async fn delete(&self, session: &Session, id: &Id) -> Result<(), Failure> {
-        let name = Name::try_from(id.part(1).to_owned()).map_err(Failure::invalid)?;
+        let name = parse_name(id.part(1))?;
         session.run(&format!("DROP SCHEMA IF EXISTS {}", name.quoted())).await
     }
 

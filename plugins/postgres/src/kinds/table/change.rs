@@ -6,7 +6,7 @@ use super::widening::is_widening;
 use super::{data, serial};
 use crate::failure::Failure;
 use crate::kinds::common::replace_comment;
-use crate::properties::Change;
+use crate::properties::{Change, parse_name};
 use crate::session::Session;
 use crate::sql::{Name, qualified};
 use formwork_model::{Json, same};
@@ -168,7 +168,7 @@ impl<'a> Parts<'a> {
 /// The `name` of a column, a constraint or an index.
 fn name_of(element: &Json) -> Result<Name, Failure> {
     let name = element.get("name").and_then(Json::as_str).unwrap_or_default();
-    Name::try_from(name.to_owned()).map_err(Failure::invalid)
+    parse_name(name)
 }
 
 /// A change of a column that may lose data.

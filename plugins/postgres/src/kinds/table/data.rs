@@ -5,8 +5,9 @@ use super::found;
 use crate::borrow;
 use crate::failure::Failure;
 use crate::id::Id;
+use crate::properties::parse_name;
 use crate::session::Session;
-use crate::sql::{Name, qualified};
+use crate::sql::qualified;
 
 /// Keeps other sessions from using a table until the transaction ends, so that it is still empty when it is changed.
 pub(super) async fn lock(session: &Session, table: &str) -> Result<(), Failure> {
@@ -15,8 +16,7 @@ pub(super) async fn lock(session: &Session, table: &str) -> Result<(), Failure> 
 
 /// The quoted name of a table; `None` if it does not exist.
 pub(super) async fn existing(session: &Session, schema: &str, name: &str) -> Result<Option<String>, Failure> {
-    let parse = |name: &str| Name::try_from(name.to_owned()).map_err(Failure::invalid);
-    let table = qualified(&parse(schema)?, &parse(name)?);
+    let table = qualified(&parse_name(schema)?, &parse_name(name)?);
     Ok(found::oid_of(session, schema, name).await?.map(|_| table))
 }
 
@@ -45,7 +45,7 @@ pub(super) async fn with_data<'a>(
     let mut filled = Vec::new();
     for loss in losses {
         let (Loss::Dropped { column } | Loss::Converted { column, .. }) = loss;
-        let column = Name::try_from(column.clone()).map_err(Failure::invalid)?.quoted();
+        let column = parse_name(column)?.quoted();
         // `IS NOT NULL` is false for a composite value that has a null field.
         if may_have_row(session, table, &format!("pg_catalog.num_nonnulls({column}) > 0")).await? {
             filled.push(loss);

@@ -75,8 +75,7 @@ pub(super) async fn by_oid(session: &Session, oid: u32) -> Result<Option<Json>, 
 pub(super) async fn oid_of(session: &Session, schema: &str, name: &str) -> Result<Option<u32>, Failure> {
     let sql = "SELECT c.oid FROM pg_class AS c JOIN pg_namespace AS n ON n.oid = c.relnamespace \
         WHERE n.nspname = $1 AND c.relname = $2 AND c.relkind = 'r'";
-    let rows = session.rows(sql, &[&schema, &name]).await?;
-    rows.first().map(|row| Ok(row.try_get(0)?)).transpose()
+    session.first(sql, &[&schema, &name]).await
 }
 
 /// Takes the declared spelling of types and expressions wherever it means the same as the live one. To find out, it
@@ -104,10 +103,8 @@ pub(super) async fn respell(session: &Session, found: &mut Json, declared: &Json
         session.run(&index.create(SHADOW)).await?;
     }
     session.reset_search_path().await?;
-    let oid = "SELECT to_regclass($1)::oid";
-    let rows = session.rows(oid, &[&SHADOW]).await?;
-    let Some(row) = rows.first() else { return Ok(()) };
-    if let Some(mut shadow) = by_oid(session, row.try_get(0)?).await? {
+    let Some(oid) = session.first("SELECT to_regclass($1)::oid", &[&SHADOW]).await? else { return Ok(()) };
+    if let Some(mut shadow) = by_oid(session, oid).await? {
         align(&mut shadow, declared);
         for (list, fields) in SPELLED {
             spell(found, declared, &shadow, list, fields);

@@ -15,9 +15,9 @@ use super::{Kind, irreplaceable, with_lookup_by};
 use crate::call::Call;
 use crate::failure::Failure;
 use crate::id::Id;
-use crate::properties::{Change, read};
+use crate::properties::{Change, parse_name, read};
 use crate::session::Session;
-use crate::sql::{Name, qualified};
+use crate::sql::qualified;
 use async_trait::async_trait;
 use declared::Properties;
 use formwork_model::{Json, Replacement, TypeCapabilities};
@@ -114,7 +114,7 @@ impl Kind for Table {
         if name.as_str() == id.part(2) {
             return Ok(None);
         }
-        let old = Name::try_from(id.part(2).to_owned()).map_err(Failure::invalid)?;
+        let old = parse_name(id.part(2))?;
         session.run(&format!("ALTER TABLE {} RENAME TO {}", qualified(&schema, &old), name.quoted())).await?;
         Ok(Some(Id::from_parts([id.part(0), id.part(1), name.as_str()])))
     }
