@@ -4,7 +4,7 @@ use crate::failure::Failure;
 use crate::session::{Param, Session};
 use crate::sql::Name;
 use formwork_model::Json;
-use formwork_plugin::{OperationErrorCode, REPLACED};
+use formwork_plugin::OperationErrorCode;
 use serde::Deserialize;
 use std::collections::BTreeSet;
 
@@ -121,17 +121,6 @@ impl PrivilegeSet {
         Self { grantable: &grantable & &all, all }
     }
 
-    /// [`Self::after_undo`] for a grant on one object, whose last response has the record.
-    pub(super) async fn left_by_undo(
-        session: &Session,
-        letter: char,
-        response: &Json,
-        held: &Self,
-    ) -> Result<Self, Failure> {
-        let written = Self::of_model(response).expanded(session, letter).await?;
-        Ok(Self::of_record(&response[REPLACED]).after_undo(&written, held))
-    }
-
     /// The same privileges, with `ALL` replaced by those that this server has for the type of object.
     pub(super) async fn expanded(mut self, session: &Session, letter: char) -> Result<Self, Failure> {
         if has_all(&self.all) || has_all(&self.grantable) {
@@ -224,13 +213,6 @@ pub(super) fn has_no_model(known: &[&Json]) -> bool {
 /// Whether one of the caller's models is a grant of nothing.
 pub(super) fn expects_nothing(known: &[&Json]) -> bool {
     known.iter().any(|model| model.get("privileges").and_then(Json::as_array).is_some_and(Vec::is_empty))
-}
-
-/// The error for a grant of nothing to the owner, which would not do what it says.
-pub(super) fn owner_keeps_privileges(role: &str) -> Failure {
-    Failure::invalid(format!(
-        "`privileges` is empty, but `{role}` is the owner and keeps its privileges. Remove the grant, or change the owner"
-    ))
 }
 
 /// The object and the grantee of GRANT and REVOKE statements.

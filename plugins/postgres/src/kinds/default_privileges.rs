@@ -1,9 +1,7 @@
 //! `POSTGRES::Database::DefaultPrivileges`: a role's privileges on the objects that another role creates later.
 
-use super::acl::{
-    GrantTarget, PUBLIC, Privilege, PrivilegeSet, expects_nothing, grantee_oid, has_no_model,
-    owner_keeps_privileges,
-};
+use super::acl::{GrantTarget, PUBLIC, Privilege, PrivilegeSet, expects_nothing, grantee_oid, has_no_model};
+use super::acl_entry::AclEntry;
 use super::{Kind, with_lookup_by};
 use crate::failure::Failure;
 use crate::id::Id;
@@ -72,12 +70,11 @@ impl ObjectType {
 
 /// The roles and the schema of an id, as oids.
 struct ResolvedDefaults {
-    kind: ObjectType,
     owner: u32,
     /// 0 for all schemas.
     schema: u32,
     grantee: u32,
-    granting: GrantTarget,
+    entry: AclEntry,
 }
 
 impl ResolvedDefaults {
@@ -107,20 +104,19 @@ impl ResolvedDefaults {
             add(&mut before, format_args!("IN SCHEMA {} ", parse_name(schema_name)?.quoted()));
         }
         let granting = GrantTarget { before, object: kind.keyword().to_owned(), grantee: parse_name(role)? };
-        Ok(Ok(Self { kind, owner, schema, grantee, granting }))
-    }
-
-    /// The privileges that the role currently gets on the owner's new objects.
-    async fn held(&self, session: &Session) -> Result<PrivilegeSet, Failure> {
-        let (letter, of_default) = self.kind.letters();
-        let sql = format!(
+        let (stored, letter) = kind.letters();
+        let held = format!(
             "SELECT a.privilege_type, bool_or(a.is_grantable) FROM aclexplode(coalesce( \
                (SELECT d.defaclacl FROM pg_default_acl AS d WHERE d.defaclrole = $1 AND d.defaclnamespace = $2 \
-                 AND d.defaclobjtype = '{letter}'), \
-               CASE WHEN $2 = 0 THEN acldefault('{of_default}', $1) END)) AS a \
+                 AND d.defaclobjtype = '{stored}'), \
+               CASE WHEN $2 = 0 THEN acldefault('{letter}', $1) END)) AS a \
              WHERE a.grantee = $3 GROUP BY 1"
         );
-        PrivilegeSet::query(session, &sql, &[&self.owner, &self.schema, &self.grantee]).await
+        // These are the privileges that the owner will have on its own objects.
+        let is_of_owner = schema == 0 && grantee == owner;
+        let query = (held, vec![owner, schema, grantee]);
+        let entry = AclEntry { granting, letter, is_of_owner, query, lender: None, database: None };
+        Ok(Ok(Self { owner, schema, grantee, entry }))
     }
 
     /// The role's privileges if the defaults were never altered. For a single schema there are none, since its defaults
@@ -131,31 +127,9 @@ impl ResolvedDefaults {
         }
         let sql = format!(
             "SELECT privilege_type, is_grantable FROM aclexplode(acldefault('{}', $1)) WHERE grantee = $2",
-            self.kind.letters().1
+            self.entry.letter
         );
         PrivilegeSet::query(session, &sql, &[&self.owner, &self.grantee]).await
-    }
-
-    /// Whether these are the privileges that the owner will have on its own objects.
-    fn is_of_owner(&self) -> bool {
-        self.schema == 0 && self.grantee == self.owner
-    }
-
-    /// Grants and revokes until the role has the wanted default privileges. The owner never loses any.
-    async fn change(&self, session: &Session, wanted: PrivilegeSet) -> Result<(), Failure> {
-        let held = self.held(session).await?;
-        let wanted = wanted.expanded(session, self.kind.letters().1).await?;
-        if self.is_of_owner() && wanted.is_empty() {
-            return Err(owner_keeps_privileges(self.granting.grantee.as_str()));
-        }
-        let wanted = if self.is_of_owner() { held.of_owner(&wanted) } else { wanted };
-        self.granting.change(session, &held, &wanted).await?;
-        self.granting.check(&self.held(session).await?, &wanted)
-    }
-
-    /// Waits until no other call of ours changes the same access list.
-    async fn lock(&self, session: &Session) -> Result<(), Failure> {
-        session.advisory_lock(&format!("{}{}", self.granting.before, self.granting.object)).await
     }
 }
 
@@ -196,16 +170,15 @@ impl Kind for DefaultPrivileges {
         let declared: Properties = read(change.desired)?;
         let id = declared.id();
         let wanted = declared.privilege_set()?;
-        let missing = |what| Failure::new(OperationErrorCode::NotFound, format!("{what} does not exist"));
-        let found = ResolvedDefaults::find(session, &id).await?.map_err(missing)?;
-        found.lock(session).await?;
-        let held = found.held(session).await?;
+        let found = ResolvedDefaults::find(session, &id).await?.map_err(|what| Failure::gone(&what))?;
+        found.entry.prepare(session).await?;
+        let held = found.entry.held(session).await?;
         // Privileges other than PostgreSQL's own defaults were granted by someone, and a create must not replace them.
-        if !held.is_empty() && !found.is_of_owner() && held != found.held_by_default(session).await? {
+        if !held.is_empty() && !found.entry.is_of_owner && held != found.held_by_default(session).await? {
             let message = format!("`{}` already has such default privileges", declared.role.as_str());
             return Err(Failure::new(OperationErrorCode::AlreadyExists, message));
         }
-        found.change(session, wanted).await?;
+        found.entry.change(session, wanted).await?;
         Ok(id)
     }
 
@@ -214,25 +187,17 @@ impl Kind for DefaultPrivileges {
         let Ok(found) = ResolvedDefaults::find(session, &declared.id()).await? else {
             return Ok(Some(false.into()));
         };
-        let held = found.held(session).await?;
-        Ok(Some(if held.is_empty() || found.is_of_owner() { false.into() } else { held.record() }))
+        found.entry.replaced(session).await.map(Some)
     }
 
     async fn put_back(&self, session: &Session, id: &Id, response: &Json) -> Result<(), Failure> {
         let Ok(found) = ResolvedDefaults::find(session, id).await? else { return Ok(()) };
-        found.lock(session).await?;
-        let held = found.held(session).await?;
-        found
-            .change(
-                session,
-                PrivilegeSet::left_by_undo(session, found.kind.letters().1, response, &held).await?,
-            )
-            .await
+        found.entry.put_back(session, response).await
     }
 
     async fn read(&self, session: &Session, id: &Id, known: &[&Json]) -> Result<Option<Json>, Failure> {
         let Ok(found) = ResolvedDefaults::find(session, id).await? else { return Ok(None) };
-        let held = found.held(session).await?;
+        let held = found.entry.held(session).await?;
         if held.is_empty() {
             // Holding nothing counts as an object only if the caller expects that, or a default of PUBLIC was revoked.
             let is_revoked = has_no_model(known)
@@ -251,8 +216,8 @@ impl Kind for DefaultPrivileges {
         if !id.part(2).is_empty() {
             properties["schema"] = id.part(2).into();
         }
-        let letter = found.kind.letters().1;
-        held.describe(session, letter, found.is_of_owner(), known.first().copied(), &mut properties).await?;
+        let AclEntry { letter, is_of_owner, .. } = found.entry;
+        held.describe(session, letter, is_of_owner, known.first().copied(), &mut properties).await?;
         Ok(Some(properties))
     }
 
@@ -260,18 +225,13 @@ impl Kind for DefaultPrivileges {
         let declared: Properties = read(change.desired)?;
         let wanted = declared.privilege_set()?;
         let found = ResolvedDefaults::find(session, id).await?.map_err(|what| Failure::gone(&what))?;
-        found.lock(session).await?;
-        found.change(session, wanted).await
+        found.entry.prepare(session).await?;
+        found.entry.change(session, wanted).await
     }
 
-    /// Revokes the role's default privileges, unless it is the owner, which keeps its own.
     async fn delete(&self, session: &Session, id: &Id) -> Result<(), Failure> {
         let Ok(found) = ResolvedDefaults::find(session, id).await? else { return Ok(()) };
-        if found.is_of_owner() {
-            return Ok(());
-        }
-        found.lock(session).await?;
-        found.change(session, PrivilegeSet::default()).await
+        found.entry.revoke(session).await
     }
 
     /// Lists the default privileges, other than the owner's, that differ from PostgreSQL's own.

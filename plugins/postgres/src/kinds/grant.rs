@@ -2,12 +2,10 @@
 //!
 //! The grantee with the oid 0 is PUBLIC.
 
-use super::acl::{
-    GrantTarget, Privilege, PrivilegeSet, expects_nothing, grantee_oid, has_no_model, owner_keeps_privileges,
-};
+use super::acl::{GrantTarget, Privilege, PrivilegeSet, expects_nothing, grantee_oid, has_no_model};
+use super::acl_entry::AclEntry;
 use super::securable::ObjectType;
 use super::{Kind, with_lookup_by};
-use crate::borrow;
 use crate::failure::Failure;
 use crate::id::Id;
 use crate::properties::{Change, parse_name, read};
@@ -38,13 +36,10 @@ struct Properties {
 struct ResolvedGrant {
     kind: ObjectType,
     oid: u32,
-    owner: u32,
-    /// The object's name, without its schema.
-    name: Name,
     grantee: u32,
     /// A function's arguments in PostgreSQL's spelling.
     arguments: String,
-    granting: GrantTarget,
+    entry: AclEntry,
 }
 
 /// The names that identify a grant.
@@ -91,68 +86,44 @@ impl<'a> Key<'a> {
             object: format!("{} {place}", kind.keyword()),
             grantee: parse_name(role)?,
         };
-        let (table, _, owner, _) = kind.catalog();
-        let owners = session.column(&format!("SELECT {owner} FROM {table} WHERE oid = $1"), &[&oid]).await?;
-        let Some(&owner) = owners.first() else { return Ok(Err(self.description())) };
-        Ok(Ok(ResolvedGrant { kind, oid, owner, name: parse_name(object)?, grantee, arguments, granting }))
-    }
-}
-
-impl ResolvedGrant {
-    /// The privileges that the role currently has on the object. Without an access list, it has the defaults.
-    async fn held(&self, session: &Session) -> Result<PrivilegeSet, Failure> {
-        let (table, acl, owner, _) = self.kind.catalog();
-        let letter = self.kind.letter();
-        let sql = format!(
+        let (table, acl, owner, _) = kind.catalog();
+        let letter = kind.letter();
+        // Without an access list, the object has the defaults.
+        let held = format!(
             "SELECT a.privilege_type, bool_or(a.is_grantable) \
              FROM {table} AS o, aclexplode(coalesce(o.{acl}, acldefault('{letter}', o.{owner}))) AS a \
              WHERE o.oid = $1 AND a.grantee = $2 GROUP BY 1"
         );
-        PrivilegeSet::query(session, &sql, &[&self.oid, &self.grantee]).await
+        let owner =
+            session.first::<u32>(&format!("SELECT {owner} FROM {table} WHERE oid = $1"), &[&oid]).await?;
+        let Some(owner) = owner else { return Ok(Err(self.description())) };
+        let entry = AclEntry {
+            granting,
+            letter,
+            is_of_owner: grantee == owner,
+            query: (held, vec![oid, grantee]),
+            lender: Some(owner),
+            database: (kind == ObjectType::Database).then_some(parse_name(object)?),
+        };
+        Ok(Ok(ResolvedGrant { kind, oid, grantee, arguments, entry }))
     }
+}
 
-    /// Whether the role owns the object.
-    fn is_of_owner(&self) -> bool {
-        self.grantee == self.owner
-    }
-
+impl ResolvedGrant {
     /// Whether a new grant may replace what the role holds, because nobody granted it on this object by hand.
     async fn may_take_over(&self, session: &Session) -> Result<bool, Failure> {
-        let held = self.held(session).await?;
-        if held.is_empty() || self.is_of_owner() {
+        let held = self.entry.held(session).await?;
+        if held.is_empty() || self.entry.is_of_owner {
             return Ok(true);
         }
         // The plugin itself grants the target's user `CONNECT`, in `borrow::keep_access`. `initdb` leaves that to PUBLIC on
         // `template1`.
         let is_kept_access = held == PrivilegeSet::of_model(&json!({ "privileges": ["CONNECT"] }))
-            && (session.pool().target.user == self.granting.grantee.as_str()
-                || self.grantee == 0 && self.name.as_str() == "template1");
+            && (session.pool().target.user == self.entry.granting.grantee.as_str()
+                || self.grantee == 0
+                    && self.entry.database.as_ref().is_some_and(|name| name.as_str() == "template1"));
         let defaults = self.kind.defaults(session, self.oid, self.grantee).await?;
         Ok(is_kept_access || defaults.values().any(|default| *default == held))
-    }
-
-    /// Gets the right to change the object's access list, and waits until no other call of ours changes it.
-    async fn prepare(&self, session: &Session) -> Result<(), Failure> {
-        borrow::roles(session, &[self.owner]).await?;
-        session.advisory_lock(&self.granting.object).await
-    }
-
-    /// Grants and revokes until the role has the wanted privileges.
-    async fn change(&self, session: &Session, wanted: PrivilegeSet) -> Result<(), Failure> {
-        let held = self.held(session).await?;
-        let wanted = wanted.expanded(session, self.kind.letter()).await?;
-        if self.is_of_owner() && wanted.is_empty() {
-            return Err(owner_keeps_privileges(self.granting.grantee.as_str()));
-        }
-        // An owner only gains privileges.
-        let wanted = if self.is_of_owner() { held.of_owner(&wanted) } else { wanted };
-        self.granting.change(session, &held, &wanted).await?;
-        self.granting.check(&self.held(session).await?, &wanted)?;
-        // Revoking `CONNECT` must not lock the target's user out.
-        if self.kind == ObjectType::Database {
-            borrow::keep_access(session, &self.name).await?;
-        }
-        Ok(())
     }
 }
 
@@ -162,7 +133,7 @@ pub(crate) async fn is_coverable(session: &Session, id: &Id) -> Result<bool, Fai
     let (table, ..) = found.kind.catalog();
     let in_extension =
         format!("SELECT FROM pg_depend WHERE classid = '{table}'::regclass AND objid = $1 AND deptype = 'e'");
-    Ok(!found.is_of_owner() && !session.any(&in_extension, &[&found.oid]).await?)
+    Ok(!found.entry.is_of_owner && !session.any(&in_extension, &[&found.oid]).await?)
 }
 
 impl Properties {
@@ -220,11 +191,11 @@ impl Kind for Grant {
         let declared: Properties = read(change.desired)?;
         let key = declared.key()?;
         let wanted = declared.privilege_set()?;
-        let missing = |what| Failure::new(OperationErrorCode::NotFound, format!("{what} does not exist"));
-        let found = key.find(session).await?.map_err(missing)?;
-        found.prepare(session).await?;
+        let found = key.find(session).await?.map_err(|what| Failure::gone(&what))?;
+        found.entry.prepare(session).await?;
         let is_put_back = change.is_undo
             && found
+                .entry
                 .held(session)
                 .await?
                 .is_within(&wanted.clone().expanded(session, key.kind.letter()).await?);
@@ -232,7 +203,7 @@ impl Kind for Grant {
             let message = format!("`{}` already has privileges on {}", key.role, key.description());
             return Err(Failure::new(OperationErrorCode::AlreadyExists, message));
         }
-        found.change(session, wanted).await?;
+        found.entry.change(session, wanted).await?;
         let database = declared.database.as_str();
         Ok(Id::from_parts([database, key.kind.keyword(), key.schema, key.object, &found.arguments, key.role]))
     }
@@ -240,26 +211,21 @@ impl Kind for Grant {
     async fn replaced_by(&self, session: &Session, change: &Change<'_>) -> Result<Option<Json>, Failure> {
         let declared: Properties = read(change.desired)?;
         let Ok(found) = declared.key()?.find(session).await? else { return Ok(Some(false.into())) };
-        let held = found.held(session).await?;
-        Ok(Some(if held.is_empty() || found.is_of_owner() { false.into() } else { held.record() }))
+        found.entry.replaced(session).await.map(Some)
     }
 
     async fn put_back(&self, session: &Session, id: &Id, response: &Json) -> Result<(), Failure> {
         let Ok(found) = Key::of_id(id)?.find(session).await? else { return Ok(()) };
-        if found.is_of_owner() {
+        if found.entry.is_of_owner {
             return Ok(());
         }
-        found.prepare(session).await?;
-        let held = found.held(session).await?;
-        found
-            .change(session, PrivilegeSet::left_by_undo(session, found.kind.letter(), response, &held).await?)
-            .await
+        found.entry.put_back(session, response).await
     }
 
     async fn read(&self, session: &Session, id: &Id, known: &[&Json]) -> Result<Option<Json>, Failure> {
         let key = Key::of_id(id)?;
         let Ok(found) = key.find(session).await? else { return Ok(None) };
-        let held = found.held(session).await?;
+        let held = found.entry.held(session).await?;
         if held.is_empty() {
             // Without a model, a revoked default of PUBLIC is the one grant of nothing that can be seen.
             let is_revoked = has_no_model(known)
@@ -281,8 +247,8 @@ impl Kind for Grant {
         if key.kind == ObjectType::Function {
             properties["arguments"] = found.arguments.as_str().into();
         }
-        let letter = key.kind.letter();
-        held.describe(session, letter, found.is_of_owner(), known.first().copied(), &mut properties).await?;
+        let AclEntry { letter, is_of_owner, .. } = found.entry;
+        held.describe(session, letter, is_of_owner, known.first().copied(), &mut properties).await?;
         Ok(Some(properties))
     }
 
@@ -306,18 +272,13 @@ impl Kind for Grant {
         let declared: Properties = read(change.desired)?;
         let wanted = declared.privilege_set()?;
         let found = Key::of_id(id)?.find(session).await?.map_err(|what| Failure::gone(&what))?;
-        found.prepare(session).await?;
-        found.change(session, wanted).await
+        found.entry.prepare(session).await?;
+        found.entry.change(session, wanted).await
     }
 
-    /// Revokes the role's privileges, unless it is the owner, which keeps its own.
     async fn delete(&self, session: &Session, id: &Id) -> Result<(), Failure> {
         let Ok(found) = Key::of_id(id)?.find(session).await? else { return Ok(()) };
-        if found.is_of_owner() {
-            return Ok(());
-        }
-        found.prepare(session).await?;
-        found.change(session, PrivilegeSet::default()).await
+        found.entry.revoke(session).await
     }
 
     /// The query runs in each database. `parts` is the id without its first part, the database's name.

@@ -5,6 +5,7 @@
 //! - A *model* is the caller's version of a grant's properties: the declared ones, or those of an earlier read.
 
 mod acl;
+mod acl_entry;
 mod common;
 mod database;
 mod default_privileges;
