@@ -4,7 +4,7 @@ use crate::confined::Root;
 use crate::fault::Fault;
 use crate::fields::Extent;
 use formwork_model::{ClientToken, Json, Path, TypeAbilities, TypeCapabilities};
-use formwork_plugin::{ListResult, PropertyProblem};
+use formwork_plugin::{ListResult, PropertyProblem, UpdateRequest};
 use std::collections::BTreeMap;
 use std::time::SystemTime;
 
@@ -30,15 +30,13 @@ pub(crate) struct ReadOptions<'a> {
     pub(crate) prior: Option<&'a Json>,
 }
 
-/// The secrets of an update.
+/// The request of a create.
 #[derive(Clone, Copy)]
-pub(crate) struct UpdateSecrets<'a> {
-    /// The paths of those in the desired properties.
-    pub(crate) desired: &'a [Path],
-    /// The paths of those that stay as they are.
-    pub(crate) kept: &'a [Path],
-    /// The object's prior properties, which lack its earlier secrets.
-    pub(crate) public_prior: &'a Json,
+pub(crate) struct Creation<'a> {
+    pub(crate) properties: &'a Json,
+    pub(crate) token: Option<ClientToken>,
+    /// The paths of the secrets in the properties.
+    pub(crate) secret_paths: &'a [Path],
 }
 
 /// Which page of a list is asked for.
@@ -63,23 +61,7 @@ pub(crate) trait LocalType: Send + Sync {
     fn problems(&self, properties: &Json, extent: Extent) -> Vec<PropertyProblem>;
 
     /// Creates an object.
-    fn create(
-        &self,
-        context: &LocalContext,
-        properties: &Json,
-        token: Option<ClientToken>,
-    ) -> Result<Object, Fault>;
-
-    /// Like [`create`](Self::create), with the paths of the secrets in the properties. They matter only to a file.
-    fn create_with_secrets(
-        &self,
-        context: &LocalContext,
-        properties: &Json,
-        token: Option<ClientToken>,
-        _secrets: &[Path],
-    ) -> Result<Object, Fault> {
-        self.create(context, properties, token)
-    }
+    fn create(&self, context: &LocalContext, request: Creation<'_>) -> Result<Object, Fault>;
 
     /// An object's properties; `None` if it is gone.
     fn read(&self, context: &LocalContext, id: &str, options: ReadOptions<'_>)
@@ -89,21 +71,7 @@ pub(crate) trait LocalType: Send + Sync {
     ///
     /// # Errors
     /// `NOT_FOUND` if it is gone.
-    fn update(&self, context: &LocalContext, id: &str, desired: &Json) -> Result<Object, Fault>;
-
-    /// Like [`update`](Self::update), with what the request says about secrets. That matters only to a file.
-    ///
-    /// # Errors
-    /// `NOT_FOUND` if it is gone.
-    fn update_with_secrets(
-        &self,
-        context: &LocalContext,
-        id: &str,
-        desired: &Json,
-        _secrets: UpdateSecrets<'_>,
-    ) -> Result<Object, Fault> {
-        self.update(context, id, desired)
-    }
+    fn update(&self, context: &LocalContext, request: &UpdateRequest) -> Result<Object, Fault>;
 
     /// Deletes an object, if it is there. Returns whether it was.
     fn delete(&self, context: &LocalContext, id: &str) -> Result<bool, Fault>;

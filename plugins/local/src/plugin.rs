@@ -4,7 +4,7 @@ use crate::fault::Fault;
 use crate::fields::Extent;
 use crate::fs::{DIRECTORY, DirectoryType, FileType, SymlinkType, contents, is_deleted_directory};
 use crate::kept::RecordType;
-use crate::local_type::{LocalContext, LocalType, Object, Page, ReadOptions, UpdateSecrets};
+use crate::local_type::{Creation, LocalContext, LocalType, Object, Page, ReadOptions};
 use crate::random::{IdGenerator, PasswordGenerator};
 use crate::target::{refusal_to_delete, root_of, scope_of};
 use crate::tls::{CertificateGenerator, PrivateKeyGenerator};
@@ -213,7 +213,8 @@ impl ResourcePlugin for LocalPlugin {
         let CreateRequest { resource_type, properties, target_config, secret_paths, .. } = request;
         let token = context.token;
         let act = move |local_type: &dyn LocalType, local: &LocalContext| {
-            let created = local_type.create_with_secrets(local, properties.expose(), token, &secret_paths);
+            let request = Creation { properties: properties.expose(), token, secret_paths: &secret_paths };
+            let created = local_type.create(local, request);
             // Each write also removes the temporary files that killed processes have left nearby.
             created.inspect(|object| local.root.remove_leftovers(&object.native_id))
         };
@@ -243,23 +244,13 @@ impl ResourcePlugin for LocalPlugin {
     }
 
     async fn update(&self, _: &CallContext, request: UpdateRequest) -> Result<ProgressResult, PluginError> {
-        let UpdateRequest {
-            resource_type,
-            native_id,
-            prior_properties,
-            desired_properties,
-            target_config,
-            secret_paths,
-            kept_paths,
-            ..
-        } = request;
+        let resource_type = request.resource_type.clone();
+        let target_config = request.target_config.clone();
         let changing = self.changing.clone();
         let act = move |local_type: &dyn LocalType, local: &LocalContext| {
-            let _guard = lock_object(&changing, &native_id);
-            local.root.remove_leftovers(native_id.as_str());
-            let secrets =
-                UpdateSecrets { desired: &secret_paths, kept: &kept_paths, public_prior: &prior_properties };
-            local_type.update_with_secrets(local, native_id.as_str(), desired_properties.expose(), secrets)
+            let _guard = lock_object(&changing, &request.native_id);
+            local.root.remove_leftovers(request.native_id.as_str());
+            local_type.update(local, &request)
         };
         let outcome = self.run_at_target(&resource_type, target_config, act).await?;
         Ok(progress(Operation::Update, outcome))

@@ -7,9 +7,9 @@ use super::located::{
 use crate::confined::{Attributes, Directory, FilePath, Kind};
 use crate::fault::Fault;
 use crate::fields::{self, Extent, Fields, text};
-use crate::local_type::{LocalContext, LocalType, Object, Page, ReadOptions};
-use formwork_model::{ClientToken, Json, NativeId, TypeCapabilities};
-use formwork_plugin::{ListResult, OperationErrorCode, PropertyProblem};
+use crate::local_type::{Creation, LocalContext, LocalType, Object, Page, ReadOptions};
+use formwork_model::{Json, NativeId, TypeCapabilities};
+use formwork_plugin::{ListResult, OperationErrorCode, PropertyProblem, UpdateRequest};
 use serde_json::Map;
 
 /// The permissions of a directory for which none are declared.
@@ -83,13 +83,9 @@ impl LocalType for DirectoryType {
         fields::problems(properties, extent, declared)
     }
 
-    fn create(
-        &self,
-        context: &LocalContext,
-        properties: &Json,
-        _: Option<ClientToken>,
-    ) -> Result<Object, Fault> {
-        let DeclaredDirectory { path, mut attributes } = fields::read("a directory", properties, declared)?;
+    fn create(&self, context: &LocalContext, request: Creation<'_>) -> Result<Object, Fault> {
+        let DeclaredDirectory { path, mut attributes } =
+            fields::read("a directory", request.properties, declared)?;
         attributes.mode.get_or_insert(MODE);
         let parent = with_parent_hint(context.root.parent_of(&path))?;
         parent.make_directory(path.name(), attributes)?;
@@ -100,9 +96,11 @@ impl LocalType for DirectoryType {
         Self::find(context, id)?.map(|directory| Self::show(&directory)).transpose()
     }
 
-    fn update(&self, context: &LocalContext, id: &str, properties: &Json) -> Result<Object, Fault> {
+    fn update(&self, context: &LocalContext, request: &UpdateRequest) -> Result<Object, Fault> {
+        let id = request.native_id.as_str();
         let directory = Self::find(context, id)?.ok_or_else(|| gone("directory", id))?;
-        let DeclaredDirectory { path, attributes } = fields::read("a directory", properties, desired)?;
+        let DeclaredDirectory { path, attributes } =
+            fields::read("a directory", request.desired_properties.expose(), desired)?;
         check_not_moved(&path, id)?;
         directory.set_attributes(attributes)?;
         Self::object(&directory)

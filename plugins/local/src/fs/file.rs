@@ -8,9 +8,9 @@ use super::located::{
 use crate::confined::{Attributes, FilePath, Kind, OpenFile, Root, Status};
 use crate::fault::Fault;
 use crate::fields::{self, Extent, Fields};
-use crate::local_type::{LocalContext, LocalType, Object, Page, ReadOptions, UpdateSecrets};
-use formwork_model::{ClientToken, Json, Path, TypeAbilities, TypeCapabilities};
-use formwork_plugin::{ListResult, PropertyProblem};
+use crate::local_type::{Creation, LocalContext, LocalType, Object, Page, ReadOptions};
+use formwork_model::{Json, Path, TypeAbilities, TypeCapabilities};
+use formwork_plugin::{ListResult, PropertyProblem, UpdateRequest};
 use serde_json::Map;
 
 /// The permissions of a file for which none are declared.
@@ -115,25 +115,11 @@ impl LocalType for FileType {
         fields::problems(properties, extent, declared)
     }
 
-    fn create(
-        &self,
-        context: &LocalContext,
-        properties: &Json,
-        token: Option<ClientToken>,
-    ) -> Result<Object, Fault> {
-        self.create_with_secrets(context, properties, token, &[])
-    }
-
-    fn create_with_secrets(
-        &self,
-        context: &LocalContext,
-        properties: &Json,
-        _: Option<ClientToken>,
-        secrets: &[Path],
-    ) -> Result<Object, Fault> {
+    fn create(&self, context: &LocalContext, request: Creation<'_>) -> Result<Object, Fault> {
+        let Creation { properties, secret_paths, .. } = request;
         let DeclaredFile { path, content, mut attributes } = fields::read("a file", properties, declared)?;
-        let is_secret =
-            content.form == ContentForm::Secret || secrets.contains(&Path::of([content.form.property()]));
+        let is_secret = content.form == ContentForm::Secret
+            || secret_paths.contains(&Path::of([content.form.property()]));
         attributes.mode.get_or_insert(if is_secret { SECRET_MODE } else { MODE });
         let parent = with_parent_hint(context.root.parent_of(&path))?;
         // Fail before the note is written, which would otherwise apply to the existing file.
@@ -162,25 +148,18 @@ impl LocalType for FileType {
         found.map(|(path, found)| Self::show(context, &path, found, options.prior)).transpose()
     }
 
-    fn update(&self, context: &LocalContext, id: &str, properties: &Json) -> Result<Object, Fault> {
-        Self::rewrite(context, id, properties, false)
-    }
-
     /// Updates the file, but changes only its mode and owner if its content is kept or absent.
-    fn update_with_secrets(
-        &self,
-        context: &LocalContext,
-        id: &str,
-        properties: &Json,
-        secrets: UpdateSecrets<'_>,
-    ) -> Result<Object, Fault> {
+    fn update(&self, context: &LocalContext, request: &UpdateRequest) -> Result<Object, Fault> {
+        let id = request.native_id.as_str();
+        let properties = request.desired_properties.expose();
         // An update lacks the content only if that is ignored and no longer has the declared form.
         let names = ContentForm::ALL.map(ContentForm::property);
         let is_written =
-            |name: &&str| properties.get(name).is_some() && !secrets.kept.contains(&Path::of([*name]));
+            |name: &&str| properties.get(name).is_some() && !request.kept_paths.contains(&Path::of([*name]));
         if let Some(name) = names.into_iter().find(is_written) {
-            let was_public = names.iter().any(|name| secrets.public_prior.get(name).is_some());
-            let gains_secret = was_public && secrets.desired.contains(&Path::of([name]));
+            // The prior properties lack the earlier secrets.
+            let was_public = names.iter().any(|name| request.prior_properties.get(name).is_some());
+            let gains_secret = was_public && request.secret_paths.contains(&Path::of([name]));
             return Self::rewrite(context, id, properties, gains_secret);
         }
         let (_, found) = Self::find(context, id)?.ok_or_else(|| gone("file", id))?;

@@ -7,9 +7,9 @@ use super::located::{
 use crate::confined::{FilePath, Kind};
 use crate::fault::Fault;
 use crate::fields::{self, Extent, Fields, text};
-use crate::local_type::{LocalContext, LocalType, Object, Page, ReadOptions};
-use formwork_model::{ClientToken, Json, TypeCapabilities};
-use formwork_plugin::{ListResult, PropertyProblem};
+use crate::local_type::{Creation, LocalContext, LocalType, Object, Page, ReadOptions};
+use formwork_model::{Json, TypeCapabilities};
+use formwork_plugin::{ListResult, PropertyProblem, UpdateRequest};
 use serde_json::Map;
 
 /// The longest target, in bytes.
@@ -64,13 +64,8 @@ impl LocalType for SymlinkType {
         fields::problems(properties, extent, declared)
     }
 
-    fn create(
-        &self,
-        context: &LocalContext,
-        properties: &Json,
-        _: Option<ClientToken>,
-    ) -> Result<Object, Fault> {
-        let DeclaredSymlink { path, target } = fields::read("a symbolic link", properties, declared)?;
+    fn create(&self, context: &LocalContext, request: Creation<'_>) -> Result<Object, Fault> {
+        let DeclaredSymlink { path, target } = fields::read("a symbolic link", request.properties, declared)?;
         with_parent_hint(context.root.parent_of(&path))?.make_symlink(path.name(), &target)?;
         Ok(Object { native_id: path.as_str().to_owned(), properties: shown(&path, target) })
     }
@@ -79,9 +74,11 @@ impl LocalType for SymlinkType {
         Ok(find(context, id)?.map(|(path, target)| shown(&path, target)))
     }
 
-    fn update(&self, context: &LocalContext, id: &str, properties: &Json) -> Result<Object, Fault> {
+    fn update(&self, context: &LocalContext, request: &UpdateRequest) -> Result<Object, Fault> {
+        let id = request.native_id.as_str();
         let (_, current) = find(context, id)?.ok_or_else(|| gone("symbolic link", id))?;
-        let DeclaredSymlink { path, target } = fields::read("a symbolic link", properties, declared)?;
+        let DeclaredSymlink { path, target } =
+            fields::read("a symbolic link", request.desired_properties.expose(), declared)?;
         check_not_moved(&path, id)?;
         if target != current {
             context.root.parent_of(&path)?.replace_symlink(path.name(), &target)?;

@@ -3,12 +3,12 @@
 
 use crate::fault::Fault;
 use crate::fields::Extent;
-use crate::local_type::{LocalContext, LocalType, Object, Page, ReadOptions};
+use crate::local_type::{Creation, LocalContext, LocalType, Object, Page, ReadOptions};
 use crate::records::{Record, RecordStore};
 use formwork_model::{
     ClientToken, ImmutableRule, Json, LookupRule, NativeId, Secret, TypeCapabilities, same, sha256_hex,
 };
-use formwork_plugin::{ListResult, OperationErrorCode, PropertyProblem};
+use formwork_plugin::{ListResult, OperationErrorCode, PropertyProblem, UpdateRequest};
 use serde_json::{Map, json};
 
 /// The values that were generated for a declaration.
@@ -116,12 +116,8 @@ impl<M: Generator + 'static> LocalType for RecordType<M> {
         self.0.problems(properties, extent)
     }
 
-    fn create(
-        &self,
-        context: &LocalContext,
-        declared: &Json,
-        token: Option<ClientToken>,
-    ) -> Result<Object, Fault> {
+    fn create(&self, context: &LocalContext, request: Creation<'_>) -> Result<Object, Fault> {
+        let Creation { properties: declared, token, .. } = request;
         let store = Self::store(context);
         let id = Self::new_id(token);
         // The id comes from the call's token, so an existing record means that this call is a repetition.
@@ -151,7 +147,9 @@ impl<M: Generator + 'static> LocalType for RecordType<M> {
     }
 
     /// Does nothing if the object already matches. Otherwise generates new values, if the type can change in place.
-    fn update(&self, context: &LocalContext, id: &str, desired: &Json) -> Result<Object, Fault> {
+    fn update(&self, context: &LocalContext, request: &UpdateRequest) -> Result<Object, Fault> {
+        let id = request.native_id.as_str();
+        let desired = request.desired_properties.expose();
         let store = Self::store(context);
         let current = store.get(id)?.ok_or_else(|| Self::gone(id))?;
         let shown = self.shown(context, id, &current, true);
