@@ -82,17 +82,22 @@ impl OpenFile {
     }
 }
 
+impl From<FileType> for Kind {
+    fn from(file_type: FileType) -> Self {
+        match file_type {
+            FileType::RegularFile => Self::File,
+            FileType::Directory => Self::Directory,
+            FileType::Symlink => Self::Symlink,
+            _ => Self::Other,
+        }
+    }
+}
+
 impl Status {
     #[allow(clippy::useless_conversion, reason = "a mode has 16 bits on macOS")]
     fn from_stat(stat: &Stat) -> Self {
-        let kind = match FileType::from_raw_mode(stat.st_mode) {
-            FileType::RegularFile => Kind::File,
-            FileType::Directory => Kind::Directory,
-            FileType::Symlink => Kind::Symlink,
-            _ => Kind::Other,
-        };
         Self {
-            kind,
+            kind: FileType::from_raw_mode(stat.st_mode).into(),
             mode: u32::from(stat.st_mode) & 0o7777,
             owner: stat.st_uid,
             group: stat.st_gid,
@@ -277,16 +282,15 @@ impl Directory {
         Ok(entries)
     }
 
-    /// Removes the temporary files in it, and returns whether there were any.
-    pub(crate) fn remove_temporaries(&self) -> Result<bool, Fault> {
+    /// Removes the temporary files in it.
+    pub(crate) fn remove_temporaries(&self) -> Result<(), Fault> {
         let mut left = Vec::new();
         self.for_each_name(&mut |name, kind| {
             if is_temporary(&name) {
                 left.push((name, kind));
             }
         })?;
-        left.iter().try_for_each(|(name, kind)| self.remove_temporary(name, *kind))?;
-        Ok(!left.is_empty())
+        left.iter().try_for_each(|(name, kind)| self.remove_temporary(name, *kind))
     }
 
     /// Removes one temporary file, link or empty directory.
@@ -309,9 +313,6 @@ impl Directory {
                 continue;
             }
             let kind = match entry.file_type() {
-                FileType::RegularFile => Kind::File,
-                FileType::Directory => Kind::Directory,
-                FileType::Symlink => Kind::Symlink,
                 // Some file systems do not report the type in a listing.
                 FileType::Unknown => {
                     match rustix::fs::statat(&self.descriptor, name, AtFlags::SYMLINK_NOFOLLOW) {
@@ -320,7 +321,7 @@ impl Directory {
                         Err(errno) => return Err(self.fault(errno, "inspect", name)),
                     }
                 }
-                _ => Kind::Other,
+                known => known.into(),
             };
             visit(name.to_owned(), kind);
         }

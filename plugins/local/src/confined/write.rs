@@ -83,7 +83,7 @@ impl<'a> TemporaryEntry<'a> {
                 drop(self);
                 directory.flush()
             }
-            Err(errno) => Err(self.directory.creation_fault(errno, "make", name)),
+            Err(errno) => Err(self.directory.creation_fault(errno, name)),
         }
     }
 
@@ -126,7 +126,7 @@ impl Directory {
         self.ensure_free(name)?;
         match rustix::fs::symlinkat(target, &self.descriptor, name) {
             Ok(()) => self.flush(),
-            Err(errno) => Err(self.creation_fault(errno, "make", name)),
+            Err(errno) => Err(self.creation_fault(errno, name)),
         }
     }
 
@@ -159,10 +159,8 @@ impl Directory {
 
     /// Makes a directory that is only its owner's until it has its mode.
     fn make_directory_in_place(&self, name: &str, attributes: Attributes) -> Result<(), Fault> {
-        match rustix::fs::mkdirat(&self.descriptor, name, Mode::from_raw_mode(0o700)) {
-            Ok(()) => {}
-            Err(errno) => return Err(self.creation_fault(errno, "make", name)),
-        }
+        rustix::fs::mkdirat(&self.descriptor, name, Mode::from_raw_mode(0o700))
+            .map_err(|errno| self.creation_fault(errno, name))?;
         let made = self.enter(name).and_then(|made| made.set_attributes(attributes));
         if let Err(fault) = made {
             // It is empty, and ours.
@@ -177,17 +175,17 @@ impl Directory {
         match self.status(name)? {
             None if self.private.is_reserved(&self.descriptor, name) => Err(self.refusal(name)),
             None => Ok(()),
-            Some(_) => Err(self.creation_fault(Errno::EXIST, "make", name)),
+            Some(_) => Err(self.creation_fault(Errno::EXIST, name)),
         }
     }
 
     /// The error for a failed creation, with a message of its own for a name that is taken.
-    fn creation_fault(&self, errno: Errno, attempt: &str, name: &str) -> Fault {
+    fn creation_fault(&self, errno: Errno, name: &str) -> Fault {
         match errno {
             Errno::EXIST => {
                 Fault::exists(format!("something already exists at `{}`", self.path.within(name)))
             }
-            _ => self.fault(errno, attempt, name),
+            _ => self.fault(errno, "make", name),
         }
     }
 }
