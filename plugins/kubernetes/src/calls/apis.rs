@@ -5,7 +5,7 @@ use crate::capabilities::Discovery;
 use crate::connection::Session;
 use crate::failure::{Cause, Failure};
 use crate::kinds;
-use crate::object::{Identity, Type, items, text};
+use crate::object::{Identity, items, text};
 use formwork_core_model::Json;
 use futures_util::future::join_all;
 use std::collections::BTreeSet;
@@ -111,13 +111,7 @@ pub(crate) async fn check_not_removed(session: &Session, object: &Json) -> Resul
     }
     let kind = text(&object["kind"]);
     // Only the kind is looked up, so the identity needs no name.
-    let identity = Identity {
-        of: Type::Custom,
-        api_version: api_version.to_owned(),
-        kind: kind.to_owned(),
-        namespace: String::new(),
-        name: String::new(),
-    };
+    let identity = Identity::new(api_version, kind, "", "");
     if !resolve(session, &identity).await.is_err_and(|failure| failure.cause == Cause::NoKind) {
         return Ok(());
     }

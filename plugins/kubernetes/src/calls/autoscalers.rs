@@ -7,7 +7,7 @@ use crate::failure::{Cause, Failure};
 use crate::object::replicas::{
     COUNT_ANNOTATION, ScaleTarget, is_autoscaler, is_marked_autoscaled, replicas, was_scaled_by,
 };
-use crate::object::{DeclaredObject, Identity, MANAGER, Type, is_terminating, items, text};
+use crate::object::{DeclaredObject, Identity, MANAGER, is_terminating, items, text};
 use formwork_core_model::Json;
 use kube::core::params::{ListParams, Patch, PatchParams};
 use serde_json::json;
@@ -162,13 +162,7 @@ async fn workload_of(session: &Session, identity: &Identity) -> Result<Option<Id
     }
     let Some(found) = find(session, identity).await? else { return Ok(None) };
     let target = ScaleTarget::from_autoscaler(&found.live);
-    let workload = Identity {
-        of: Type::Custom,
-        api_version: target.api_version.to_owned(),
-        kind: target.kind.to_owned(),
-        namespace: identity.namespace.clone(),
-        name: target.name.to_owned(),
-    };
+    let workload = Identity::new(target.api_version, target.kind, &identity.namespace, target.name);
     Ok(workload.check().is_ok().then_some(workload))
 }
 

@@ -53,13 +53,7 @@ impl DeclaredObject {
             // Server-side apply rejects a container port that is listed twice with the same spelling of its protocol.
             respell_repeated(&mut manifest);
         }
-        let identity = Identity {
-            of,
-            api_version: text(&manifest["apiVersion"]).to_owned(),
-            kind: text(&manifest["kind"]).to_owned(),
-            namespace: text(&manifest["metadata"]["namespace"]).to_owned(),
-            name: text(&manifest["metadata"]["name"]).to_owned(),
-        };
+        let identity = Identity { of, ..Identity::from_manifest(&manifest) };
         identity.check()?;
         check_annotations(&manifest)?;
         let mut secrets = Redactor::new();

@@ -1,8 +1,9 @@
 //! Resource types and native ids: `name`, `namespace/name`, or `apiVersion/kind/namespace/name` for a custom resource.
 
+use super::text;
 use crate::failure::{Cause, Failure};
 use crate::kinds::{self, CUSTOM_RESOURCE, Kind};
-use formwork_core_model::{NativeId, TypeName};
+use formwork_core_model::{Json, NativeId, TypeName};
 use std::fmt;
 
 /// A resource type of the plugin.
@@ -36,13 +37,19 @@ pub(crate) struct Identity {
 
 impl Identity {
     pub(crate) fn built_in(kind: &'static Kind, namespace: &str, name: &str) -> Self {
-        Self {
-            of: Type::BuiltIn(kind),
-            api_version: kind.api_version.to_owned(),
-            kind: kind.kind.to_owned(),
-            namespace: namespace.to_owned(),
-            name: name.to_owned(),
-        }
+        Self { of: Type::BuiltIn(kind), ..Self::new(kind.api_version, kind.kind, namespace, name) }
+    }
+
+    /// The identity of an object of any kind.
+    pub(crate) fn new(api_version: &str, kind: &str, namespace: &str, name: &str) -> Self {
+        let [api_version, kind, namespace, name] = [api_version, kind, namespace, name].map(str::to_owned);
+        Self { of: Type::Custom, api_version, kind, namespace, name }
+    }
+
+    /// The identity that a manifest gives its object, with an empty text for each part that it lacks.
+    pub(crate) fn from_manifest(manifest: &Json) -> Self {
+        let [namespace, name] = ["namespace", "name"].map(|field| text(&manifest["metadata"][field]));
+        Self::new(text(&manifest["apiVersion"]), text(&manifest["kind"]), namespace, name)
     }
 
     /// Parses the native id of an object of a type.
@@ -53,13 +60,9 @@ impl Identity {
             (Type::BuiltIn(kind), [namespace, name]) if kind.namespaced && !namespace.is_empty() => {
                 Some(Self::built_in(kind, namespace, name))
             }
-            (Type::Custom, [api_version @ .., kind, namespace, name]) => Some(Self {
-                of,
-                api_version: api_version.join("/"),
-                kind: (*kind).to_owned(),
-                namespace: (*namespace).to_owned(),
-                name: (*name).to_owned(),
-            }),
+            (Type::Custom, [api_version @ .., kind, namespace, name]) => {
+                Some(Self::new(&api_version.join("/"), kind, namespace, name))
+            }
             _ => None,
         };
         identity.filter(|identity| identity.check().is_ok()).ok_or_else(|| {
@@ -95,7 +98,7 @@ impl Identity {
 
     /// Rejects a namespace for an object that has none. The server would ignore it, so one object could be adopted
     /// under many ids, and the delete of one would remove the object of another.
-    pub(crate) fn check_scope(&self, live: &formwork_core_model::Json) -> Result<(), Failure> {
+    pub(crate) fn check_scope(&self, live: &Json) -> Result<(), Failure> {
         if self.namespace.is_empty() || live["metadata"]["namespace"].is_string() {
             return Ok(());
         }

@@ -1,7 +1,7 @@
 //! Finds the objects that keep a namespace of `createNamespace`: those that outlast a plan's deletes, and may hold data.
 
 use super::listing::{Kinds, is_extension, list_each};
-use super::{Deletes, Key, identity_of, named};
+use super::{Deletes, Key, identity_of};
 use crate::calls::handover::CLAIM;
 use crate::connection::Session;
 use crate::failure::{Cause, Failure};
@@ -128,13 +128,13 @@ impl Listing<'_> {
         // An owner of a listed kind is gone. Any other has no namespace.
         let [api_version, kind, name] = ["apiVersion", "kind", "name"].map(|field| text(&reference[field]));
         !self.kinds.contains(&(group_of(api_version), kind))
-            && !self.going.has(&named(api_version, kind, "", name))
+            && !self.going.has(&Identity::new(api_version, kind, "", name))
     }
 
     /// Whether an object is a record or a hook that is deleted with a phase. If that phase stays, so does its record.
     fn goes_with_release(&self, identity: &Identity, live: &Json) -> bool {
         if identity.kind == "Secret" && text(&live["metadata"]["labels"]["owner"]).starts_with("formwork") {
-            let phase = |name| named(phase::API_VERSION, phase::KIND, &identity.namespace, name);
+            let phase = |name| Identity::new(phase::API_VERSION, phase::KIND, &identity.namespace, name);
             return identity
                 .name
                 .strip_prefix("formwork.helm.")

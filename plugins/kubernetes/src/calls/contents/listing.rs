@@ -1,6 +1,5 @@
 //! Finds the kinds of a cluster, and lists their objects.
 
-use super::named;
 use crate::calls::apis::index;
 use crate::calls::{api_of, escaped, list_all};
 use crate::connection::{Route, Session};
@@ -224,5 +223,5 @@ async fn list(session: &Session, kind: &Listable, namespace: &str) -> ListOutcom
 
 /// The identity of an item of a list, which does not name its own kind.
 pub(super) fn identity_in_list(api_version: &str, kind: &str, live: &Json) -> Identity {
-    named(api_version, kind, text(&live["metadata"]["namespace"]), text(&live["metadata"]["name"]))
+    Identity::new(api_version, kind, text(&live["metadata"]["namespace"]), text(&live["metadata"]["name"]))
 }

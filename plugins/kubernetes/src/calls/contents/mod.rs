@@ -242,12 +242,6 @@ fn identity_of(object: &ManagedObject) -> Option<Identity> {
     let name = text(&desired["metadata"]["name"]);
     Some(match of {
         Type::BuiltIn(kind) => Identity::built_in(kind, if kind.namespaced { namespace } else { "" }, name),
-        Type::Custom => named(text(&desired["apiVersion"]), text(&desired["kind"]), namespace, name),
+        Type::Custom => Identity::from_manifest(desired),
     })
-}
-
-/// The identity of an object of any kind.
-fn named(api_version: &str, kind: &str, namespace: &str, name: &str) -> Identity {
-    let [api_version, kind, namespace, name] = [api_version, kind, namespace, name].map(str::to_owned);
-    Identity { of: Type::Custom, api_version, kind, namespace, name }
 }

@@ -2,7 +2,7 @@
 //!
 //! Going up from the managed objects needs fewer permissions and requests than listing every kind below an owner.
 
-use super::{Deletes, Key, named};
+use super::{Deletes, Key};
 use crate::calls::handover::CLAIM;
 use crate::calls::{find, list_all, resolve};
 use crate::connection::Session;
@@ -137,8 +137,12 @@ impl<'a> Owners<'a> {
     async fn owners_in(&self, identity: &Identity, object: &Json) -> Result<Vec<Identity>, Failure> {
         let mut owners = Vec::new();
         for reference in items(&object["metadata"]["ownerReferences"]) {
-            let mut owner =
-                named(text(&reference["apiVersion"]), text(&reference["kind"]), "", text(&reference["name"]));
+            let mut owner = Identity::new(
+                text(&reference["apiVersion"]),
+                text(&reference["kind"]),
+                "",
+                text(&reference["name"]),
+            );
             if owner.check().is_err() {
                 continue;
             }
@@ -170,13 +174,16 @@ fn bound_to(identity: &Identity, object: &Json) -> Option<Identity> {
     }
     let spec = &object["spec"];
     let bound = match identity.kind.as_str() {
-        VOLUME if spec["persistentVolumeReclaimPolicy"] == "Delete" => {
-            named("v1", CLAIM, spec["claimRef"]["namespace"].as_str()?, spec["claimRef"]["name"].as_str()?)
-        }
-        "Endpoints" => named("v1", "Service", &identity.namespace, &identity.name),
+        VOLUME if spec["persistentVolumeReclaimPolicy"] == "Delete" => Identity::new(
+            "v1",
+            CLAIM,
+            spec["claimRef"]["namespace"].as_str()?,
+            spec["claimRef"]["name"].as_str()?,
+        ),
+        "Endpoints" => Identity::new("v1", "Service", &identity.namespace, &identity.name),
         "Secret" => {
             let account = object["metadata"]["annotations"]["kubernetes.io/service-account.name"].as_str()?;
-            named("v1", "ServiceAccount", &identity.namespace, account)
+            Identity::new("v1", "ServiceAccount", &identity.namespace, account)
         }
         _ => return None,
     };

@@ -1,7 +1,6 @@
 //! Reads the values that a chart has looked up, and puts them in place of their placeholders.
 
 use super::generated::entries_in;
-use super::identity_of;
 use crate::calls::find;
 use crate::connection::Session;
 use crate::failure::{Cause, Failure};
@@ -11,7 +10,7 @@ use crate::helm::generated_values::pattern::Pattern;
 use crate::helm::generated_values::settle::Known;
 use crate::helm::generated_values::{Entry, SECRET_TYPE};
 use crate::helm::render_context::Address;
-use crate::object::is_our_data;
+use crate::object::{Identity, is_our_data};
 use formwork_core_model::reserved::CHANGED_SOURCES;
 use formwork_core_model::{Json, sha256_hex};
 use std::collections::{BTreeMap, BTreeSet};
@@ -48,7 +47,7 @@ impl Originals {
         let mut objects = BTreeMap::new();
         for address in addresses {
             let identity =
-                identity_of(&address.api_version, &address.kind, &address.namespace, &address.name);
+                Identity::new(&address.api_version, &address.kind, &address.namespace, &address.name);
             identity.check()?;
             match find(session, &identity).await {
                 Ok(found) => objects.extend(found.map(|found| (address, found.live))),

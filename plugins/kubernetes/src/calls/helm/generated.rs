@@ -4,7 +4,7 @@
 use super::copies::Originals;
 use super::earlier::before_last_update;
 use super::record::Record;
-use super::{identity_of, phase_of, releases};
+use super::{phase_of, releases};
 use crate::calls::{collection, find, resolve};
 use crate::connection::Session;
 use crate::failure::{Cause, Failure};
@@ -223,7 +223,7 @@ fn candidates(stored: &Json, manifest: &mut Json) -> Known {
 
 /// The object of a field in the cluster, as after an installation by Helm.
 async fn live_object(session: &Session, entry: &Entry) -> Result<Option<Json>, Failure> {
-    let identity = identity_of(&entry.api_version, &entry.kind, &entry.namespace, &entry.name);
+    let identity = Identity::new(&entry.api_version, &entry.kind, &entry.namespace, &entry.name);
     if identity.check().is_err() {
         return Ok(None);
     }
@@ -242,7 +242,7 @@ fn live_value(entry: &Entry, live: &Json) -> Option<String> {
 
 /// A release's Secret of generated values; null if it has none.
 pub(super) async fn stored_secret(session: &Session, release: &ReleaseName) -> Result<Json, Failure> {
-    let identity = identity_of("v1", "Secret", &release.namespace, &secret_name(&release.name));
+    let identity = Identity::new("v1", "Secret", &release.namespace, &secret_name(&release.name));
     Ok(find(session, &identity).await?.map_or_default(|found| found.live))
 }
 
@@ -298,7 +298,7 @@ pub(crate) async fn generated_warning(
     if request.secret_paths.is_empty() || manifest["type"] == SECRET_TYPE {
         return None;
     }
-    let api = resolve(session, &identity_of("v1", "Secret", "", "")).await.ok()?;
+    let api = resolve(session, &Identity::new("v1", "Secret", "", "")).await.ok()?;
     let parameters = ListParams::default().fields(&format!("type={SECRET_TYPE}"));
     let list = session.send(collection(&api, &identity.namespace).list(&parameters)).await.ok()?.body;
     let mut remarks = Vec::new();

@@ -1,7 +1,6 @@
 //! Runs a chart's hooks as Helm does: one after another, each as a new object, and deleted by its policy. A run is
 //! one pass through the hooks of an event, such as `pre-install`.
 
-use super::identity_of;
 use super::record::Run;
 use crate::calls::wait::{now, trouble_of_pods};
 use crate::calls::{collection, delete, find, finished_jobs, resolve};
@@ -34,7 +33,7 @@ pub(super) fn identity(hook: &Json, default: &str) -> Identity {
     let metadata = &hook["metadata"];
     let namespace =
         metadata["namespace"].as_str().filter(|namespace| !namespace.is_empty()).unwrap_or(default);
-    identity_of(text(&hook["apiVersion"]), text(&hook["kind"]), namespace, text(&metadata["name"]))
+    Identity::new(text(&hook["apiVersion"]), text(&hook["kind"]), namespace, text(&metadata["name"]))
 }
 
 /// The id of the run that created a live hook object.

@@ -133,7 +133,7 @@ fn check_has_templates(old: &Spec, new: &Spec) -> Result<(), Failure> {
 
 /// The identity of one of a release's two phases.
 fn phase_of(namespace: &str, release: &str, stage: Stage) -> Identity {
-    identity_of(phase::API_VERSION, phase::KIND, namespace, &stage.name(release))
+    Identity::new(phase::API_VERSION, phase::KIND, namespace, &stage.name(release))
 }
 
 /// A phase's record; `None` if it has none, or one that is left over from before Helm got the release back.
@@ -412,10 +412,4 @@ pub(crate) async fn poll(
             ..ProgressResult::failure(operation, OperationErrorCode::InvalidRequest, shown(reason))
         },
     })
-}
-
-/// The identity of an object of any kind.
-fn identity_of(api_version: &str, kind: &str, namespace: &str, name: &str) -> Identity {
-    let [api_version, kind, namespace, name] = [api_version, kind, namespace, name].map(str::to_owned);
-    Identity { of: Type::Custom, api_version, kind, namespace, name }
 }

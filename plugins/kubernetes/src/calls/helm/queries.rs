@@ -6,7 +6,7 @@
 use super::copies::Originals;
 use super::generated::{before_unused_renewal, entries_in, stored_secret};
 use super::record::Record;
-use super::{identity_of, phase_of, releases};
+use super::{phase_of, releases};
 use crate::calls::{collection, find, find_in_version, resolve};
 use crate::connection::Session;
 use crate::failure::{Cause, Failure};
@@ -31,7 +31,7 @@ pub(crate) async fn answer(
     let query: Query = serde_json::from_str(text(&arguments[MESSAGE]))
         .map_err(|_| Failure::invalid(MESSAGE, "this server does not know the question; upgrade it"))?;
     if let Query::History(release) | Query::IsApplied(release, _) = &query {
-        identity_of("v1", "Secret", &release.namespace, &release.name).check()?;
+        Identity::new("v1", "Secret", &release.namespace, &release.name).check()?;
     }
     let answer = match query {
         Query::History(release) => serde_json::to_string(&history(session, &release, shows_contents).await?),
@@ -162,7 +162,7 @@ async fn look_up(session: &Session, address: Address, shows_contents: bool) -> R
 /// The object or the objects at an address. One that no object can have has none.
 async fn read(session: &Session, address: &Address) -> Result<Vec<Json>, Failure> {
     let Address { api_version, kind, namespace, name } = address;
-    let identity = identity_of(api_version, kind, namespace, if name.is_empty() { "any" } else { name });
+    let identity = Identity::new(api_version, kind, namespace, if name.is_empty() { "any" } else { name });
     if identity.check().is_err() {
         return Ok(Vec::new());
     }

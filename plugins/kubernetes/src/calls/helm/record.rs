@@ -1,7 +1,6 @@
 //! The Secret in which a phase stores its hooks and their progress. They are stored in the cluster because a delete and
 //! a poll are sent no properties.
 
-use super::identity_of;
 use crate::calls::wait::now;
 use crate::calls::{collection, delete, find, resolve};
 use crate::connection::Session;
@@ -75,7 +74,7 @@ impl Run {
 
 /// The Secret that stores a phase's record.
 fn secret_of(phase: &Identity) -> Identity {
-    identity_of("v1", "Secret", &phase.namespace, &format!("formwork.helm.{}", phase.name))
+    Identity::new("v1", "Secret", &phase.namespace, &format!("formwork.helm.{}", phase.name))
 }
 
 /// Reads JSON that is compressed and in base64.

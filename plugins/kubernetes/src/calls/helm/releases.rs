@@ -1,7 +1,6 @@
 //! Helm's own records of a release. Helm finds them by the label `owner=helm`, so changing that label hides the release
 //! from `helm uninstall` and loses nothing.
 
-use super::identity_of;
 use super::record::{put, unpacked};
 use crate::calls::{collection, delete, find, resolve};
 use crate::connection::Session;
@@ -44,13 +43,13 @@ async fn revisions(
     let parameters = ListParams::default().labels(&format!("owner={owner},name={release}"));
     // Helm stores them in one or the other.
     for kind in ["Secret", "ConfigMap"] {
-        let api = resolve(session, &identity_of("v1", kind, namespace, release)).await?;
+        let api = resolve(session, &Identity::new("v1", kind, namespace, release)).await?;
         let list = match session.send(collection(&api, namespace).list_metadata(&parameters)).await {
             Err(failure) if failure.cause == Cause::Denied && kind == "ConfigMap" => continue,
             listed => listed?.body,
         };
         found.extend(items(&list["items"]).iter().map(|item| &item["metadata"]).map(|metadata| Revision {
-            identity: identity_of("v1", kind, namespace, text(&metadata["name"])),
+            identity: Identity::new("v1", kind, namespace, text(&metadata["name"])),
             uid: text(&metadata["uid"]).to_owned(),
             number: text(&metadata["labels"]["version"]).parse().unwrap_or_default(),
             status: text(&metadata["labels"]["status"]).to_owned(),
@@ -244,7 +243,7 @@ async fn prefer_client_side_apply(session: &Session, identity: &Identity) -> Res
 pub(super) async fn hide_from_helm(session: &Session, namespace: &str, release: &str) -> Result<(), Failure> {
     // `helm upgrade --install` would take the objects back, but fails while this name is taken. Helm prunes old
     // records.
-    let first = identity_of("v1", "Secret", namespace, &format!("sh.helm.release.v1.{release}.v1"));
+    let first = Identity::new("v1", "Secret", namespace, &format!("sh.helm.release.v1.{release}.v1"));
     if find(session, &first).await?.is_none() {
         put(session, &first, json!({"owner": GUARD, "name": release}), json!({})).await?;
     }
