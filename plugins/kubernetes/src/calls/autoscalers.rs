@@ -1,15 +1,15 @@
 //! Keeps Formwork and an autoscaler from fighting over a workload's replica count. The declared count is written only
 //! when it changes, or when the autoscaler is deleted.
 
-use super::{collection, delete, find};
+use super::{collection, delete, find, patch};
 use crate::connection::{Route, Session};
 use crate::failure::{Cause, Failure};
 use crate::object::replicas::{
     COUNT_ANNOTATION, ScaleTarget, is_autoscaler, is_marked_autoscaled, replicas, was_scaled_by,
 };
-use crate::object::{DeclaredObject, Identity, MANAGER, is_terminating, items, text};
+use crate::object::{DeclaredObject, Identity, is_terminating, items, text};
 use formwork_core_model::Json;
-use kube::core::params::{ListParams, Patch, PatchParams};
+use kube::core::params::{ListParams, Patch};
 use serde_json::json;
 
 /// A kind of autoscaler.
@@ -178,9 +178,6 @@ async fn reset_count(session: &Session, workload: &Identity, deleted: &Identity)
     if deleted.kind != "ScaledObject" && has_autoscaler(session, &found.live).await? {
         return Ok(());
     }
-    let patch = json!({"metadata": {"annotations": {COUNT_ANNOTATION: null}}, "spec": {"replicas": count}});
-    let parameters = PatchParams { field_manager: Some(MANAGER.to_owned()), ..PatchParams::default() };
-    let request =
-        collection(&found.api, &workload.namespace).patch(&workload.name, &parameters, &Patch::Merge(patch));
-    session.send(request).await.map(drop)
+    let changes = json!({"metadata": {"annotations": {COUNT_ANNOTATION: null}}, "spec": {"replicas": count}});
+    patch(session, &found.api, workload, &Patch::Merge(changes)).await.map(drop)
 }

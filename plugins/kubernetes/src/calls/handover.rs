@@ -1,13 +1,13 @@
 //! Deletes a `StatefulSet` that is replaced, so that its successor takes over its claims and, if it can, its pods.
 
 use super::write::{delete, delete_with};
-use super::{LiveObject, api_of, collection, find, list_all};
+use super::{LiveObject, api_of, find, list_all, patch};
 use crate::connection::{Route, Session};
 use crate::failure::{Cause, Failure};
 use crate::kinds;
-use crate::object::{Identity, MANAGER, is_terminating, items, text};
+use crate::object::{Identity, is_terminating, items, text};
 use formwork_core_model::{Json, same};
-use kube::core::params::{DeleteParams, Patch, PatchParams};
+use kube::core::params::{DeleteParams, Patch};
 use serde_json::json;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -92,15 +92,11 @@ pub(crate) async fn delete_replaced(
 
 /// Removes a set from the owners of its claims. A repetition after a crash completes it.
 async fn release_claims(session: &Session, identity: &Identity, set: &LiveObject) -> Result<(), Failure> {
-    let parameters = PatchParams { field_manager: Some(MANAGER.to_owned()), ..PatchParams::default() };
     // First stop the controller from making the set an owner of its claims.
     let deletes_claims = set.live["spec"]["persistentVolumeClaimRetentionPolicy"]["whenDeleted"] == "Delete";
     if deletes_claims {
-        let patch = Patch::Merge(
-            json!({"spec": {"persistentVolumeClaimRetentionPolicy": {"whenDeleted": "Retain"}}}),
-        );
-        let sets = collection(&set.api, &identity.namespace);
-        session.send(sets.patch(&identity.name, &parameters, &patch)).await?;
+        let retain = json!({"spec": {"persistentVolumeClaimRetentionPolicy": {"whenDeleted": "Retain"}}});
+        patch(session, &set.api, identity, &Patch::Merge(retain)).await?;
     }
     // A set that retains its claims needs no permission to list them.
     let claims = match list_all(session, &claims_api(), &identity.namespace).await {
@@ -115,14 +111,11 @@ async fn release_claims(session: &Session, identity: &Identity, set: &LiveObject
         // Until the controller has seen the `Retain` policy, it would put the owner references back.
         wait_until_observed(session, identity).await?;
     }
-    let patch =
+    let release =
         Patch::Strategic(json!({"metadata": {"ownerReferences": [{"$patch": "delete", "uid": uid}]}}));
     for claim in owned {
-        let name = text(&claim["metadata"]["name"]);
-        match session
-            .send(collection(&claims_api(), &identity.namespace).patch(name, &parameters, &patch))
-            .await
-        {
+        let claim = Identity::new("v1", CLAIM, &identity.namespace, text(&claim["metadata"]["name"]));
+        match patch(session, &claims_api(), &claim, &release).await {
             Err(failure) if failure.cause != Cause::Missing => return Err(failure),
             _ => {}
         }

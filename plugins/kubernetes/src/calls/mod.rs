@@ -30,9 +30,9 @@ pub(crate) use write::{create, delete, update};
 use crate::connection::{Route, Session};
 use crate::failure::{Cause, Failure};
 use crate::kinds::{self, Kind};
-use crate::object::{Identity, Type, group_of, items, text};
+use crate::object::{Identity, MANAGER, Type, group_of, items, text};
 use formwork_core_model::Json;
-use kube::core::params::{GetParams, ListParams};
+use kube::core::params::{GetParams, ListParams, Patch, PatchParams};
 use kube::core::{ApiResource, DynamicObject, Request, Resource as _};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
@@ -148,6 +148,18 @@ async fn find_in_version(session: &Session, identity: &Identity) -> Result<Optio
             _ => Err(failure),
         },
     }
+}
+
+/// Patches an object as Formwork's field manager, and returns it.
+async fn patch(
+    session: &Session,
+    api: &Route,
+    identity: &Identity,
+    changes: &Patch<Json>,
+) -> Result<Json, Failure> {
+    let parameters = PatchParams { field_manager: Some(MANAGER.to_owned()), ..PatchParams::default() };
+    let request = collection(api, &identity.namespace).patch(&identity.name, &parameters, changes);
+    Ok(session.send(request).await?.body)
 }
 
 /// The metadata of all objects of an API in one namespace, or in all if that is empty.

@@ -5,17 +5,17 @@
 
 use super::contents::{Going, Leaving, Remaining, check_unmarked, remaining};
 use super::write::{Mode, try_create};
-use super::{LiveObject, collection, find};
+use super::{LiveObject, collection, find, patch};
 use crate::connection::Session;
 use crate::failure::{Cause, Failure};
 use crate::object::namespace_use::{
     LEFT_ANNOTATION, NAMESPACE_TYPE, NamespaceUse, USER_ANNOTATION, is_created_if_missing, is_left_to_users,
     users_of,
 };
-use crate::object::{DeclaredObject, Identity, MANAGER, TOKEN_ANNOTATION, is_terminating, text};
+use crate::object::{DeclaredObject, Identity, TOKEN_ANNOTATION, is_terminating, text};
 use formwork_core_model::{Json, Path, sha256_hex};
 use formwork_plugin::{CallContext, Operation, Opinion, PlanChangeRequest, ProgressResult};
-use kube::core::params::{DeleteParams, Patch, PatchParams, Preconditions};
+use kube::core::params::{DeleteParams, Patch, Preconditions};
 use serde_json::json;
 
 /// How often a call starts again when another user's write comes between its requests.
@@ -185,12 +185,9 @@ async fn remove(session: &Session, found: &LiveObject, identity: &Identity) -> R
 
 /// Changes annotations, unless the namespace has changed since it was read.
 async fn annotate(session: &Session, found: &LiveObject, annotations: &Json) -> Result<(), Failure> {
-    let metadata = &found.live["metadata"];
-    let patch =
-        json!({"metadata": {"resourceVersion": metadata["resourceVersion"], "annotations": annotations}});
-    let parameters = PatchParams { field_manager: Some(MANAGER.to_owned()), ..PatchParams::default() };
-    let name = text(&metadata["name"]);
-    session.send(collection(&found.api, "").patch(name, &parameters, &Patch::Merge(patch))).await.map(drop)
+    let version = &found.live["metadata"]["resourceVersion"];
+    let changes = json!({"metadata": {"resourceVersion": version, "annotations": annotations}});
+    patch(session, &found.api, &Identity::from_manifest(&found.live), &Patch::Merge(changes)).await.map(drop)
 }
 
 /// The properties that are returned for a user's resource: only the namespace's identity.

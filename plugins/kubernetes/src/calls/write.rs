@@ -2,7 +2,7 @@
 
 use super::autoscalers::{Count, resolve_count};
 use super::helm::stored_manifests;
-use super::{LiveObject, collection, find, no_kind, resolve};
+use super::{LiveObject, collection, find, no_kind, patch, resolve};
 use crate::connection::{ApiResponse, Route, Session};
 use crate::failure::{Cause, Failure};
 use crate::marks::Mark;
@@ -248,10 +248,8 @@ async fn set_managers(
     entries: &[Json],
 ) -> Result<Json, Failure> {
     let version = &found.live["metadata"]["resourceVersion"];
-    let patch = Patch::Merge(json!({"metadata": {"resourceVersion": version, "managedFields": entries}}));
-    let parameters = PatchParams { field_manager: Some(MANAGER.to_owned()), ..PatchParams::default() };
-    let request = collection(&found.api, &identity.namespace).patch(&identity.name, &parameters, &patch);
-    session.send(request).await.map(|answer| answer.body)
+    let changes = json!({"metadata": {"resourceVersion": version, "managedFields": entries}});
+    patch(session, &found.api, identity, &Patch::Merge(changes)).await
 }
 
 fn managers_of(live: &Json) -> &[Json] {

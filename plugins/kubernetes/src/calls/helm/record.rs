@@ -77,6 +77,15 @@ fn secret_of(phase: &Identity) -> Identity {
     Identity::new("v1", "Secret", &phase.namespace, &format!("formwork.helm.{}", phase.name))
 }
 
+/// Compresses JSON, and encodes it in base64.
+pub(super) fn packed(value: &Json, compression: Compression) -> Result<String, Failure> {
+    let mut bytes = Vec::new();
+    GzEncoder::new(value.to_string().as_bytes(), compression)
+        .read_to_end(&mut bytes)
+        .map_err(|error| Failure::new(Cause::Invalid, error.to_string()))?;
+    Ok(STANDARD.encode(bytes))
+}
+
 /// Reads JSON that is compressed and in base64.
 pub(super) fn unpacked<T: DeserializeOwned>(encoded: &[u8]) -> Option<T> {
     let mut text = Vec::new();
@@ -131,11 +140,7 @@ impl Record {
 
     /// Writes the record to the phase's Secret, as compressed JSON.
     pub(super) async fn save(&self, session: &Session, phase: &Identity) -> Result<(), Failure> {
-        let mut packed = Vec::new();
-        GzEncoder::new(json!(self).to_string().as_bytes(), Compression::fast())
-            .read_to_end(&mut packed)
-            .map_err(|error| Failure::new(Cause::Invalid, error.to_string()))?;
-        let data = json!({"record": STANDARD.encode(packed)});
+        let data = json!({"record": packed(&json!(self), Compression::fast())?});
         put(session, &secret_of(phase), json!({"owner": "formwork"}), data).await
     }
 

@@ -1,21 +1,19 @@
 //! Helm's own records of a release. Helm finds them by the label `owner=helm`, so changing that label hides the release
 //! from `helm uninstall` and loses nothing.
 
-use super::record::{put, unpacked};
+use super::record::{packed, put, unpacked};
 use crate::calls::{collection, delete, find, resolve};
 use crate::connection::Session;
 use crate::failure::{Cause, Failure};
 use crate::helm::phase::{Spec, described};
 use crate::manifests::read_rendered;
-use crate::object::{Identity, MANAGER, group_of, items, text};
+use crate::object::{Identity, group_of, items, text};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use flate2::Compression;
-use flate2::read::GzEncoder;
 use formwork_core_model::Json;
-use kube::core::params::{ListParams, Patch, PatchParams};
+use kube::core::params::{ListParams, Patch};
 use serde_json::json;
-use std::io::Read as _;
 
 const HELM: &str = "helm";
 const OURS: &str = "formwork";
@@ -207,9 +205,9 @@ pub(super) async fn check(
 
 /// Sends a merge patch to one of Helm's records.
 async fn patch(session: &Session, record: &Identity, changes: Json) -> Result<(), Failure> {
-    let parameters = PatchParams { field_manager: Some(MANAGER.to_owned()), ..PatchParams::default() };
-    let records = collection(&resolve(session, record).await?, &record.namespace);
-    session.send(records.patch(&record.name, &parameters, &Patch::Merge(changes))).await.map(drop)
+    crate::calls::patch(session, &resolve(session, record).await?, record, &Patch::Merge(changes))
+        .await
+        .map(drop)
 }
 
 /// Sets the `owner` label of these records.
@@ -228,11 +226,7 @@ async fn prefer_client_side_apply(session: &Session, identity: &Identity) -> Res
         return Ok(());
     }
     record["apply_method"] = "csa".into();
-    let mut packed = Vec::new();
-    GzEncoder::new(record.to_string().as_bytes(), Compression::best())
-        .read_to_end(&mut packed)
-        .map_err(|error| Failure::new(Cause::Invalid, error.to_string()))?;
-    let mut stored = STANDARD.encode(packed);
+    let mut stored = packed(&record, Compression::best())?;
     if identity.kind == "Secret" {
         stored = STANDARD.encode(stored);
     }
