@@ -77,7 +77,7 @@ async fn resolve(session: &Session, identity: &Identity) -> Result<Route, Failur
         return Ok(api_of(kind));
     }
     let key = (api_version.clone(), kind.clone());
-    if let Some(api) = session.apis().get(&key) {
+    if let Some(api) = session.caches().apis.lock().get(&key) {
         return Ok(api.clone());
     }
     let root = if group_of(api_version).is_empty() { "api" } else { "apis" };
@@ -93,14 +93,14 @@ async fn resolve(session: &Session, identity: &Identity) -> Result<Route, Failur
     let plural = text(&found["name"]).to_owned();
     let namespaced = found["namespaced"] == true;
     let api = Route { api_version: api_version.clone(), plural, namespaced };
-    session.apis().insert(key, api.clone());
+    session.caches().apis.lock().insert(key, api.clone());
     Ok(api)
 }
 
 /// The failure for a kind that the server does not have. Also removes the kind's route from the session's cache.
 fn no_kind(session: &Session, identity: &Identity) -> Failure {
     let Identity { api_version, kind, .. } = identity;
-    session.apis().remove(&(api_version.clone(), kind.clone()));
+    session.caches().apis.lock().remove(&(api_version.clone(), kind.clone()));
     let message = format!("the server has no kind `{kind}` in `{api_version}`");
     match identity.of {
         Type::Custom => Failure { field: Some("kind".to_owned()), ..Failure::new(Cause::NoKind, message) },

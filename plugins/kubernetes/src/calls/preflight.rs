@@ -19,7 +19,7 @@ pub(crate) async fn live_minor(session: &Session) -> Result<u32, Failure> {
             format!("the server at {} reports no version of Kubernetes 1", session.host()),
         )
     })?;
-    *session.known_minor() = Some(minor);
+    *session.caches().minor.lock() = Some(minor);
     Ok(minor)
 }
 
@@ -49,7 +49,7 @@ pub(crate) async fn preflight(
     let Some(highest) = declared.max(need.as_ref().map(|need| need.minor)) else { return Ok(None) };
     // The cached version is enough to accept or to warn. Before a rejection the cluster is asked again, since it may
     // have been upgraded.
-    let known = *session.known_minor();
+    let known = *session.caches().minor.lock();
     let live = match known {
         Some(known) if known >= highest => return Ok(None),
         Some(known) if need.as_ref().is_none_or(|need| need.minor <= known) => known,
@@ -72,7 +72,7 @@ pub(crate) async fn preflight(
 
 /// A warning if the cluster is older than every built-in version.
 pub(crate) async fn untested(session: &Session) -> Option<String> {
-    let known = *session.known_minor();
+    let known = *session.caches().minor.lock();
     let live = match known {
         Some(known) => known,
         None => live_minor(session).await.ok()?,

@@ -8,7 +8,7 @@ use formwork_core_model::Json;
 use http_body_util::{BodyExt as _, Limited};
 use kube::client::{AuthError, Body, ConfigExt as _};
 use kube::{Client, Config};
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -35,22 +35,26 @@ pub(super) struct Cluster {
     is_rejected: AtomicBool,
     /// When its credentials must be renewed.
     renew_at: Option<SystemTime>,
+    caches: Caches,
+}
+
+/// What the calls have learned from one server.
+#[derive(Default)]
+pub(crate) struct Caches {
     /// The APIs of custom kinds, by API version and kind. That a kind is missing is never recorded.
-    apis: Mutex<HashMap<(String, String), Route>>,
+    pub(crate) apis: Mutex<HashMap<(String, String), Route>>,
     /// Its minor version, once it has been asked.
-    minor: Mutex<Option<u32>>,
-    stored_objects: tokio::sync::Mutex<StoredObjects>,
+    pub(crate) minor: Mutex<Option<u32>>,
+    /// The objects in the records of Helm that were read last, by the uid of the record.
+    pub(crate) stored_objects: tokio::sync::Mutex<HashMap<String, Vec<Json>>>,
     /// The uids of the objects for whose deletes a plan has found no marked dependents.
-    cleared: Mutex<HashSet<String>>,
-    searches: tokio::sync::Mutex<Searches>,
+    pub(crate) cleared: Mutex<HashSet<String>>,
+    pub(crate) searches: tokio::sync::Mutex<Searches>,
 }
 
 /// The start and the findings of the last search for marked objects, by its namespace and by whether it is for an
 /// operator's object.
 type Searches = HashMap<(String, bool), (Instant, Vec<(ObjectIdentity, Json)>)>;
-
-/// The objects in the records of Helm that were read last, by the uid of the record.
-type StoredObjects = HashMap<String, Vec<Json>>;
 
 /// Where a server has the objects of a kind.
 #[derive(Clone, Debug)]
@@ -102,18 +106,7 @@ impl Cluster {
             client.map_err(|_| Failure::new(Cause::Credentials, "the credentials are malformed"))??;
         let permits = Semaphore::new(MAX_CONCURRENT_REQUESTS);
         let is_rejected = AtomicBool::new(false);
-        Ok(Self {
-            client,
-            host,
-            permits,
-            is_rejected,
-            renew_at,
-            apis: Mutex::default(),
-            minor: Mutex::default(),
-            stored_objects: tokio::sync::Mutex::default(),
-            cleared: Mutex::default(),
-            searches: tokio::sync::Mutex::default(),
-        })
+        Ok(Self { client, host, permits, is_rejected, renew_at, caches: Caches::default() })
     }
 
     /// Whether its credentials have neither expired nor been rejected.
@@ -158,29 +151,8 @@ impl Session {
         self.cluster.client.default_namespace()
     }
 
-    /// Locks the cache of the routes of custom kinds.
-    pub(crate) fn apis(&self) -> MutexGuard<'_, HashMap<(String, String), Route>> {
-        self.cluster.apis.lock()
-    }
-
-    /// Locks the cache of the objects in Helm's release records.
-    pub(crate) async fn stored_objects(&self) -> tokio::sync::MutexGuard<'_, StoredObjects> {
-        self.cluster.stored_objects.lock().await
-    }
-
-    /// Locks the set of the uids whose deletes a plan has checked for dependents that are marked to be kept.
-    pub(crate) fn cleared(&self) -> MutexGuard<'_, HashSet<String>> {
-        self.cluster.cleared.lock()
-    }
-
-    /// Locks the results of the latest searches for objects that are marked to be kept.
-    pub(crate) async fn searches(&self) -> tokio::sync::MutexGuard<'_, Searches> {
-        self.cluster.searches.lock().await
-    }
-
-    /// Locks the cached minor version of the cluster.
-    pub(crate) fn known_minor(&self) -> MutexGuard<'_, Option<u32>> {
-        self.cluster.minor.lock()
+    pub(crate) fn caches(&self) -> &Caches {
+        &self.cluster.caches
     }
 
     /// Reads a path.

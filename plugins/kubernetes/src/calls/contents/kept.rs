@@ -70,9 +70,9 @@ pub(super) async fn check_plan(
         // Remember which deletes have passed a complete search, so that the apply can search less.
         let uid = text(&live["metadata"]["uid"]);
         if findings.failure.is_none() && !findings.refusals.contains_key(index) {
-            session.cleared().insert(uid.to_owned());
+            session.caches().cleared.lock().insert(uid.to_owned());
         } else {
-            session.cleared().remove(uid);
+            session.caches().cleared.lock().remove(uid);
         }
     }
     Ok(findings)
@@ -90,7 +90,7 @@ pub(super) async fn check_delete(
         return Ok(Some(reason));
     }
     // If the plan has searched this object's dependants already, a narrower search is enough.
-    let is_cleared = session.cleared().contains(text(&found.live["metadata"]["uid"]));
+    let is_cleared = session.caches().cleared.lock().contains(text(&found.live["metadata"]["uid"]));
     let objects = if is_cleared {
         find_marked(session, deletes, Extent::Contents).await?
     } else if deletes.namespaces.is_empty() && deletes.definitions.is_empty() && identity.kind != CLAIM {
@@ -113,7 +113,7 @@ async fn find_marked_shared(
     let place = (identity.namespace.clone(), identity.namespace.is_empty() && may_have_operator(identity));
     // The lock is held for the whole search. A cached result is reused only if its search began after this call did,
     // so it cannot miss a mark that was set before the call.
-    let mut searches = session.searches().await;
+    let mut searches = session.caches().searches.lock().await;
     if let Some((start, objects)) = searches.get(&place)
         && *start > arrival
     {

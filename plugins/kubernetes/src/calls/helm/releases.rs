@@ -132,7 +132,7 @@ pub(crate) async fn stored_manifests(session: &Session, live: &Json) -> Result<V
                 .is_none_or(|name| name == own_namespace.unwrap_or(namespace))
     };
     // The parsed objects of each record are cached by the record's uid.
-    let mut known = session.stored_objects().await;
+    let mut known = session.caches().stored_objects.lock().await;
     let mut manifests = Vec::new();
     for revision in &all[deployed..] {
         if revision.status != "deployed" && revision.status != "failed" {
