@@ -1,7 +1,7 @@
 //! The resource types of the plugin, and the API resources that they stand for.
 
 pub use crate::table::ListType;
-use crate::table::{self, KindRow, Shape, TABLE};
+use crate::table::{self, Shape, TABLE};
 use std::ops::RangeInclusive;
 use std::sync::LazyLock;
 
@@ -19,7 +19,7 @@ pub const EXTRA_FIELDS: &str = "extraFields";
 /// of the object.
 pub const WAIT_FOR_READY: &str = "waitForReady";
 
-static KINDS: LazyLock<Vec<Kind>> = LazyLock::new(|| table::kinds().iter().map(Kind::new).collect());
+static KINDS: LazyLock<Vec<Kind>> = LazyLock::new(table::kinds);
 
 /// A built-in kind.
 #[derive(Debug)]
@@ -60,23 +60,6 @@ pub fn by_manifest(api_version: &str, kind: &str) -> Option<&'static Kind> {
 }
 
 impl Kind {
-    fn new(row: &KindRow) -> Self {
-        let (group, version) = row.api_version.split_once('/').unwrap_or(("", row.api_version));
-        let mut service = folder(group).to_owned();
-        service[..1].make_ascii_uppercase();
-        Self {
-            type_name: format!("K8S::{service}::{}", row.kind),
-            group,
-            version,
-            api_version: row.api_version,
-            kind: row.kind,
-            plural: row.plural,
-            namespaced: row.namespaced,
-            minors: row.minors.clone(),
-            class: row.class,
-        }
-    }
-
     /// The path of the kind's module in a version's tree, such as `apps/Deployment.pkl`.
     pub fn module(&self) -> String {
         format!("{}/{}.pkl", folder(self.group), self.kind)
@@ -128,6 +111,6 @@ pub(crate) fn is_word(name: &str) -> bool {
 }
 
 /// The first word of a group's name.
-fn folder(group: &str) -> &str {
+pub(crate) fn folder(group: &str) -> &str {
     group.split('.').next().filter(|word| !word.is_empty()).unwrap_or("core")
 }

@@ -28,7 +28,7 @@ const TEXT: &str = include_str!("../../table/api.tsv");
 pub(crate) static TABLE: LazyLock<Table> = LazyLock::new(|| parsed(TEXT));
 
 /// The kinds alone. Every command needs them, and few need the classes that follow them.
-pub(crate) fn kinds() -> Vec<KindRow> {
+pub(crate) fn kinds() -> Vec<Kind> {
     parsed(TEXT.split("\nclass\t").next().unwrap_or(TEXT)).kinds
 }
 
@@ -55,26 +55,15 @@ pub(crate) fn of_text(text: &str) -> Result<&'static Table, String> {
 /// All kinds and classes.
 #[derive(Debug, Default)]
 pub(crate) struct Table {
-    pub(crate) kinds: Vec<KindRow>,
+    pub(crate) kinds: Vec<Kind>,
     pub(crate) classes: IndexMap<&'static str, Class>,
 }
 
 impl Table {
     /// The row of one of the plugin's kinds.
-    pub(crate) fn row(&self, kind: &Kind) -> Option<&KindRow> {
+    pub(crate) fn row(&self, kind: &Kind) -> Option<&Kind> {
         self.kinds.iter().find(|row| row.class == kind.class && row.api_version == kind.api_version)
     }
-}
-
-/// A kind in one API version.
-#[derive(Debug)]
-pub(crate) struct KindRow {
-    pub(crate) api_version: &'static str,
-    pub(crate) kind: &'static str,
-    pub(crate) plural: &'static str,
-    pub(crate) namespaced: bool,
-    pub(crate) minors: RangeInclusive<u32>,
-    pub(crate) class: &'static str,
 }
 
 /// An object with named fields.

@@ -1,6 +1,7 @@
 //! Reads the table's text.
 
-use super::{Class, Field, KindRow, ListType, Shape, Table};
+use super::{Class, Field, ListType, Shape, Table};
+use crate::kinds::{Kind, folder};
 use std::ops::RangeInclusive;
 
 /// The longest spelling of a type, which bounds its depth.
@@ -69,14 +70,24 @@ fn add_row(table: &mut Table, line: &'static str) -> Option<()> {
     let mut columns = line.split('\t');
     let mut next = || columns.next();
     match next()? {
-        "kind" => table.kinds.push(KindRow {
-            api_version: next()?,
-            kind: next()?,
-            plural: next()?,
-            namespaced: next()? == "namespaced",
-            minors: minors(next()?)?,
-            class: next()?,
-        }),
+        "kind" => {
+            let api_version = next()?;
+            let kind = next()?;
+            let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
+            let mut service = folder(group).to_owned();
+            service.get_mut(..1)?.make_ascii_uppercase();
+            table.kinds.push(Kind {
+                type_name: format!("K8S::{service}::{kind}"),
+                group,
+                version,
+                api_version,
+                kind,
+                plural: next()?,
+                namespaced: next()? == "namespaced",
+                minors: minors(next()?)?,
+                class: next()?,
+            });
+        }
         "class" => {
             let name = next()?;
             table.classes.insert(name, Class { description: next().unwrap_or_default(), fields: Vec::new() });
