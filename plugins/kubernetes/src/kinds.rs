@@ -59,6 +59,11 @@ pub fn by_manifest(api_version: &str, kind: &str) -> Option<&'static Kind> {
     all().iter().find(|known| known.api_version == api_version && known.kind == kind)
 }
 
+/// Whether an API version is one of the server's own. Any other is an extension, which may be down for good.
+pub(crate) fn has_version(api_version: &str) -> bool {
+    all().iter().any(|kind| kind.api_version == api_version)
+}
+
 impl Kind {
     /// The path of the kind's module in a version's tree, such as `apps/Deployment.pkl`.
     pub fn module(&self) -> String {

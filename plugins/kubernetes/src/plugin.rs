@@ -117,6 +117,13 @@ fn error(failure: Failure) -> PluginError {
     }
 }
 
+/// Adds the warnings and the corrections of an earlier check to an opinion.
+fn with_findings(mut opinion: Opinion, earlier: Opinion) -> Opinion {
+    opinion.warnings.extend(earlier.warnings);
+    opinion.changes.extend(earlier.changes);
+    opinion
+}
+
 /// Shortens a failure for display. It redacts nothing, so the failure must not quote an unredacted secret.
 fn plain(failure: Failure) -> Failure {
     failure.shown(&Redactor::new())
@@ -244,15 +251,9 @@ impl ResourcePlugin for KubernetesPlugin {
             Ok(opinion) => opinion,
             Err(failure) => return rejected(failure),
         };
-        // Adds the findings of those checks.
-        let warned = |mut opinion: Opinion| {
-            opinion.warnings.extend(early.warnings);
-            opinion.changes.extend(early.changes);
-            opinion
-        };
         // A dry run needs every value, except a namespace that the plan creates.
         if !request.unknown_paths.is_empty() && !calls::has_new_namespace(&request) {
-            return Ok(warned(Opinion::default()));
+            return Ok(with_findings(Opinion::default(), early));
         }
         let mut declared = match DeclaredObject::new(of, sent, &request.secret_paths) {
             Ok(declared) => declared,
@@ -267,15 +268,10 @@ impl ResourcePlugin for KubernetesPlugin {
                 }
                 settled => settled?,
             };
-            let opinion = calls::dry_run(&session, &request, &mut declared).await;
-            opinion.map(|mut opinion| {
-                opinion.warnings.extend(settled.warnings);
-                opinion.changes.extend(settled.changes);
-                opinion
-            })
+            Ok(with_findings(calls::dry_run(&session, &request, &mut declared).await?, settled))
         };
         match tried.await {
-            Ok(opinion) => Ok(warned(opinion)),
+            Ok(opinion) => Ok(with_findings(opinion, early)),
             Err(failure) if failure.cause == Cause::Credentials => rejected(failure),
             // The cluster may not exist yet.
             Err(failure) => Err(error(Failure { cause: Cause::Target, ..failure })),

@@ -1,11 +1,11 @@
 //! The APIs that a cluster serves: their discovery, and the rejection of an object of one that it lacks.
 
-use super::{escaped, resolve};
+use super::{resolve, resources_of};
 use crate::capabilities::Discovery;
 use crate::connection::Session;
 use crate::failure::{Cause, Failure};
 use crate::kinds;
-use crate::object::{Identity, items, text};
+use crate::object::{Identity, items, join_version, text};
 use formwork_core_model::Json;
 use futures_util::future::join_all;
 use std::collections::BTreeSet;
@@ -64,10 +64,7 @@ pub(super) async fn index(session: &Session, path: &str) -> Result<Json, Failure
 fn add_aggregated(discovery: &mut Discovery, document: &Json) {
     for group in items(&document["items"]) {
         for version in items(&group["versions"]) {
-            let api_version = match text(&group["metadata"]["name"]) {
-                "" => text(&version["version"]).to_owned(),
-                name => format!("{name}/{}", text(&version["version"])),
-            };
+            let api_version = join_version(text(&group["metadata"]["name"]), text(&version["version"]));
             let resources = items(&version["resources"]);
             let subresources = resources.iter().flat_map(|resource| items(&resource["subresources"]));
             let kinds =
@@ -94,9 +91,7 @@ fn api_versions(document: &Json) -> Vec<&str> {
 
 /// Lists the kinds of one API version; `None` if its server fails or does not respond in time.
 async fn kinds_of(session: &Session, api_version: &str) -> Option<BTreeSet<String>> {
-    let root = if api_version.contains('/') { "apis" } else { "api" };
-    let path = format!("/{root}/{}", escaped(api_version));
-    let list = tokio::time::timeout(LIST_TIMEOUT, session.get(&path)).await.ok()?.ok()?;
+    let list = tokio::time::timeout(LIST_TIMEOUT, resources_of(session, api_version)).await.ok()?.ok()?;
     Some(items(&list["resources"]).iter().map(|resource| text(&resource["kind"]).to_owned()).collect())
 }
 

@@ -48,6 +48,12 @@ fn escaped(name: &str) -> String {
     utf8_percent_encode(name, ESCAPED).to_string()
 }
 
+/// Reads the document that lists the kinds of an API version.
+async fn resources_of(session: &Session, api_version: &str) -> Result<Json, Failure> {
+    let root = if group_of(api_version).is_empty() { "api" } else { "apis" };
+    session.get(&format!("/{root}/{}", escaped(api_version))).await
+}
+
 /// The API route of a built-in kind.
 fn api_of(kind: &Kind) -> Route {
     Route {
@@ -80,8 +86,7 @@ async fn resolve(session: &Session, identity: &Identity) -> Result<Route, Failur
     if let Some(api) = session.caches().apis.lock().get(&key) {
         return Ok(api.clone());
     }
-    let root = if group_of(api_version).is_empty() { "api" } else { "apis" };
-    let document = match session.get(&format!("/{root}/{}", escaped(api_version))).await {
+    let document = match resources_of(session, api_version).await {
         Err(failure) if matches!(failure.cause, Cause::NoKind | Cause::Missing) => Json::Null,
         other => other?,
     };

@@ -9,8 +9,8 @@ use crate::marks::Mark;
 use crate::object::replicas::hold_count;
 use crate::object::{
     DeclaredObject, Identity, MANAGER, TOKEN_ANNOTATION, Type, check_overwrite,
-    clear_removed_service_account, group_of, is_aggregation_remnant, is_terminating, is_unwritten, items,
-    managed_fields_for_removal, manifest_of, record_helms_keys, text, unknown_fields,
+    clear_removed_service_account, group_of, is_aggregation_remnant, is_terminating, is_unwritten,
+    managed_fields_for_removal, managers_of, manifest_of, record_helms_keys, text, unknown_fields,
 };
 use formwork_core_model::Json;
 use formwork_plugin::CallContext;
@@ -250,10 +250,6 @@ async fn set_managers(
     let version = &found.live["metadata"]["resourceVersion"];
     let changes = json!({"metadata": {"resourceVersion": version, "managedFields": entries}});
     patch(session, &found.api, identity, &Patch::Merge(changes)).await
-}
-
-fn managers_of(live: &Json) -> &[Json] {
-    items(&live["metadata"]["managedFields"])
 }
 
 /// Gives an object its `earlier` managers again after a rejected update. Reads would show the fields that were taken

@@ -1,6 +1,7 @@
 //! Opens connections to an API server: directly or through a proxy, and then with TLS.
 
-use crate::failure::{Cause, Failure};
+use super::target::unusable;
+use crate::failure::Failure;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use formwork_http::{Proxies, Url, with_causes};
@@ -68,7 +69,7 @@ fn proxy(config: &Config, variable: impl Fn(&str) -> Option<String>) -> Result<O
     };
     let server = Url::parse(&config.cluster_url.to_string())
         .map_err(|_| unusable("the cluster's `server` is not a URL"))?;
-    proxies.url_for(&server).map_err(|error| unusable(&error.to_string()))
+    proxies.url_for(&server).map_err(|error| unusable(error.to_string()))
 }
 
 /// How connections are opened. A proxy comes with its address, for messages.
@@ -127,10 +128,6 @@ impl Connector {
 
 fn proxy_failed(address: &str, error: &(dyn std::error::Error + 'static)) -> io::Error {
     io::Error::other(format!("the proxy at {address} failed: {}", with_causes(error)))
-}
-
-fn unusable(message: &str) -> Failure {
-    Failure::new(Cause::Target, message)
 }
 
 #[cfg(test)]

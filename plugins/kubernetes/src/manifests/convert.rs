@@ -6,6 +6,7 @@ use super::{FileLine, Manifest, Problem};
 use crate::helm::annotations;
 use crate::kinds::{self, CUSTOM_RESOURCE, EXTRA_FIELDS, Kind};
 use crate::marks::{Mark, Unfollowed, is_hook_outside_sync};
+use crate::object::group_of;
 use crate::schema;
 use crate::sources::leaves::Leaves;
 use formwork_core_model::{DeletionPolicy, Json, Path, Secret, Suggest, TargetName};
@@ -169,10 +170,6 @@ pub(crate) fn defined_scope(object: &Json) -> Option<((String, String), bool)> {
     let spec = object.get("spec")?;
     let key = (spec["group"].as_str()?.to_owned(), spec["names"]["kind"].as_str()?.to_owned());
     Some((key, spec["scope"] == "Namespaced"))
-}
-
-fn group_of(api_version: &str) -> &str {
-    api_version.split_once('/').map_or("", |(group, _)| group)
 }
 
 /// The mistake in an `apiVersion` or a `kind` with a character that no cluster accepts there. Such a name may look like

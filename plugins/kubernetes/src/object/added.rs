@@ -3,7 +3,7 @@
 //! They are reported beside the properties, in [`ADDED`], so that they are drift but no plan removes them.
 
 use super::answer::with_additions;
-use super::fields::{Selector, additions, child, entries, is_leaf};
+use super::fields::{Selector, additions, child, is_leaf, managers_of};
 use super::{Type, items, manifest_of};
 use crate::kinds::EXTRA_FIELDS;
 use formwork_core_model::reserved::ADDED;
@@ -62,7 +62,8 @@ impl Addition<'_> {
     fn fingerprint(&self, live: &Json) -> Json {
         let owns =
             |entry: &&Json| !self.keys.iter().fold(&entry["fieldsV1"], |node, key| &node[*key]).is_null();
-        let writes = entries(live).iter().filter(owns).map(|entry| json!([entry["manager"], entry["time"]]));
+        let writes =
+            managers_of(live).iter().filter(owns).map(|entry| json!([entry["manager"], entry["time"]]));
         let version = if self.value.is_string() { writes.collect() } else { self.value.clone() };
         sha256_hex(json!([self.keys, version]).to_string().as_bytes())[..12].into()
     }

@@ -3,7 +3,9 @@
 
 use super::added::ADOPTED;
 use super::declared::{TOKEN_ANNOTATION, WAIT_ANNOTATION, manifest_of};
-use super::fields::{additions, entries, is_leaf, is_of_manifest, is_ours, is_users, merge, union, within};
+use super::fields::{
+    additions, is_leaf, is_of_manifest, is_ours, is_users, managers_of, merge, union, within,
+};
 use super::namespace_use::is_about_users;
 use super::projection::{Guide, Projection};
 use super::replicas::{COUNT_ANNOTATION, has_foreign_count, replicas};
@@ -40,7 +42,7 @@ pub(super) const DRIFT_ANNOTATION: &str = "formwork/drift";
 /// added. The answer to a write never does, so those are drift until they are removed or declared.
 pub(crate) fn observed(of: Type, live: &Json, prior: Option<&Json>, secrets: Secrets) -> Json {
     let owns_all =
-        live["metadata"]["annotations"][DRIFT_ANNOTATION] == "all" && entries(live).iter().any(is_ours);
+        live["metadata"]["annotations"][DRIFT_ANNOTATION] == "all" && managers_of(live).iter().any(is_ours);
     let added = if owns_all { additions(live) } else { Json::Null };
     answer(of, live, prior, secrets, &Extra { additions: added, helms: Json::Null })
 }
@@ -63,7 +65,7 @@ pub(crate) fn adopted_from_helm(
     // defaults and Helm's ownership metadata. A replica count that was set through `/scale` is not Helm's.
     let is_comparable =
         |entry: &&Json| entry["subresource"].is_null() && entry["apiVersion"] == live["apiVersion"];
-    let managed = union(entries(live).iter().filter(is_comparable));
+    let managed = union(managers_of(live).iter().filter(is_comparable));
     let mut helms = json!({});
     for manifest in stored {
         merge(&mut helms, &within(&managed, manifest));
@@ -112,7 +114,7 @@ fn answer(of: Type, live: &Json, prior: Option<&Json>, secrets: Secrets, extra: 
     let prior = prior.filter(|prior| prior["metadata"].is_object()).map(|prior| manifest_of(of, prior));
     // An adoption passes the declaration, which unlike an earlier answer has no outputs.
     let is_adoption =
-        prior.as_ref().is_some_and(|prior| prior["uid"].is_null()) && !entries(live).iter().any(is_ours);
+        prior.as_ref().is_some_and(|prior| prior["uid"].is_null()) && !managers_of(live).iter().any(is_ours);
     let mut shown = Map::new();
     for field in ["apiVersion", "kind"] {
         shown.insert(field.to_owned(), live[field].clone());
@@ -153,7 +155,7 @@ fn answer(of: Type, live: &Json, prior: Option<&Json>, secrets: Secrets, extra: 
 
 /// Selects the fields of a live object that belong to the resource, by their field managers and the prior properties.
 fn project(live: &Json, prior: Option<Json>, is_adoption: bool, extra: &Extra) -> Map<String, Json> {
-    let entries = entries(live);
+    let entries = managers_of(live);
     // A foreign object, as discovery finds it, has no prior properties, and Formwork has never applied it.
     let is_foreign = prior.is_none() && !entries.iter().any(is_ours);
     // Whose fields count: those of people and tools, those that `kubectl apply` sent, or Formwork's own.

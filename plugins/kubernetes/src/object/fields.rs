@@ -21,7 +21,7 @@ const SYSTEM_MANAGERS: [&str; 7] = [
 ];
 
 /// The entries of an object's `managedFields`.
-pub(super) fn entries(live: &Json) -> &[Json] {
+pub(crate) fn managers_of(live: &Json) -> &[Json] {
     items(&live["metadata"]["managedFields"])
 }
 
@@ -34,12 +34,13 @@ pub(super) fn is_ours(entry: &Json) -> bool {
 /// restores, that is assumed.
 pub(crate) fn is_our_data(live: &Json, key: &str) -> bool {
     let has = |entry: &Json| !entry["fieldsV1"]["f:data"][format!("f:{key}")].is_null();
-    entries(live).is_empty() || entries(live).iter().any(|entry| entry["manager"] == MANAGER && has(entry))
+    managers_of(live).is_empty()
+        || managers_of(live).iter().any(|entry| entry["manager"] == MANAGER && has(entry))
 }
 
 /// Whether a field has the value and the position that Formwork has applied.
 pub(crate) fn is_our_field(live: &Json, path: &Path) -> bool {
-    entries(live).iter().any(|entry| is_ours(entry) && covers(&entry["fieldsV1"], live, path.segments()))
+    managers_of(live).iter().any(|entry| is_ours(entry) && covers(&entry["fieldsV1"], live, path.segments()))
 }
 
 /// Whether a field set has a path of a value, and the items that precede it in each list.
@@ -63,7 +64,7 @@ fn covers(fields: &Json, value: &Json, path: &[Segment]) -> bool {
 /// Whether Formwork has applied an annotation of an object.
 pub(crate) fn is_our_annotation(live: &Json, key: &str) -> bool {
     let has = |entry: &Json| !entry["fieldsV1"]["f:metadata"]["f:annotations"][format!("f:{key}")].is_null();
-    entries(live).iter().any(|entry| is_ours(entry) && has(entry))
+    managers_of(live).iter().any(|entry| is_ours(entry) && has(entry))
 }
 
 /// Whether an entry is of a person or a tool, and about more than the status.
@@ -83,7 +84,7 @@ pub(super) fn is_of_manifest(entry: &Json) -> bool {
 fn is_controller(live: &Json, manager: &Json) -> bool {
     let writes_status =
         |entry: &Json| entry["manager"] == *manager && !entry["fieldsV1"]["f:status"].is_null();
-    !text(manager).starts_with("kubectl") && entries(live).iter().any(writes_status)
+    !text(manager).starts_with("kubectl") && managers_of(live).iter().any(writes_status)
 }
 
 /// The fields that other people and tools have set. Scaling, finalizers and owners are the work of controllers.
@@ -95,7 +96,7 @@ pub(super) fn additions(live: &Json) -> Json {
             && entry["subresource"].is_null()
             && entry["apiVersion"] == live["apiVersion"]
     };
-    let mut added = union(entries(live).iter().filter(is_others));
+    let mut added = union(managers_of(live).iter().filter(is_others));
     if let Some(metadata) = added.get_mut("f:metadata").and_then(Json::as_object_mut) {
         metadata.retain(|key, _| key == "f:labels" || key == "f:annotations");
     }

@@ -136,6 +136,11 @@ impl fmt::Display for Identity {
     }
 }
 
+/// The API version of a group's version.
+pub(crate) fn join_version(group: &str, version: &str) -> String {
+    if group.is_empty() { version.to_owned() } else { format!("{group}/{version}") }
+}
+
 /// The group of an API version; empty for the core group.
 pub(crate) fn group_of(api_version: &str) -> &str {
     api_version.split_once('/').map_or("", |(group, _)| group)

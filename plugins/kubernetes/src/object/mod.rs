@@ -28,8 +28,8 @@ pub(crate) use answer::{Secrets, adopted_from_helm, declarable, observed, proper
 pub(crate) use declared::{
     DeclaredObject, MAX_EQUAL_PORTS, TOKEN_ANNOTATION, is_awaited, manifest_of, protocol_of, timeout,
 };
-pub(crate) use fields::{MANAGER, is_our_annotation, is_our_data, is_our_field};
-pub(crate) use identity::{Identity, Type, group_of};
+pub(crate) use fields::{MANAGER, is_our_annotation, is_our_data, is_our_field, managers_of};
+pub(crate) use identity::{Identity, Type, group_of, join_version};
 pub(crate) use overwrite::{check_overwrite, guarded_fields, is_unwritten};
 pub(crate) use projection::dropped_fields;
 pub(crate) use readiness::{

@@ -4,7 +4,7 @@
 //! by hand, has another owner. Such fields are first moved to our entry in `managedFields`, so that the apply then
 //! changes the object in one step.
 
-use super::fields::{MANAGER, child, entries, is_leaf, is_ours, merge};
+use super::fields::{MANAGER, child, is_leaf, is_ours, managers_of, merge};
 use super::{is_secret, items, secret_keys, text};
 use formwork_core_model::Json;
 use formwork_core_model::reserved::REMOVED;
@@ -21,7 +21,7 @@ pub(crate) fn managed_fields_for_removal(live: &Json, prior: &Json, desired: &Js
     let mut taken = json!({});
     // Prior properties lack a Secret's keys. Those that we applied last are in our own entry.
     if is_secret(live) && prior.is_object() {
-        let ours = entries(live).iter().filter(|entry| is_ours(entry));
+        let ours = managers_of(live).iter().filter(|entry| is_ours(entry));
         let keys = ours.filter_map(|entry| entry["fieldsV1"]["f:data"].as_object()).flat_map(Map::keys);
         // A key that was changed by hand has left our entry, but the annotation of the last write still names it.
         let recorded = secret_keys::recorded(live).into_iter().flatten().map(|(_, key)| key);
@@ -31,7 +31,7 @@ pub(crate) fn managed_fields_for_removal(live: &Json, prior: &Json, desired: &Js
     // Nobody owns a key that Helm 4 has sent as `stringData`.
     for (_, key) in secret_keys::recorded(live).into_iter().flatten() {
         let field = format!("f:{key}");
-        let is_owned = entries(live).iter().any(|entry| !entry["fieldsV1"]["f:data"][&field].is_null());
+        let is_owned = managers_of(live).iter().any(|entry| !entry["fieldsV1"]["f:data"][&field].is_null());
         if !is_owned && !live["data"][key].is_null() && desired["data"][key].is_null() {
             merge(&mut taken, &json!({"f:data": {field: {}}}));
         }
@@ -52,7 +52,7 @@ pub(crate) fn managed_fields_for_removal(live: &Json, prior: &Json, desired: &Js
             }
         }
     }
-    let mut entries = entries(live).to_vec();
+    let mut entries = managers_of(live).to_vec();
     // A count that an autoscaler has set through `/scale` stays its own.
     for entry in entries.iter_mut().filter(|entry| !is_ours(entry) && entry["subresource"].is_null()) {
         if let Some(fields) = entry.get_mut("fieldsV1").and_then(Json::as_object_mut) {

@@ -1,6 +1,6 @@
 //! The count of a workload, which an autoscaler may have taken over.
 
-use super::fields::{MANAGER, entries, is_ours};
+use super::fields::{MANAGER, is_ours, managers_of};
 use super::{group_of, text};
 use formwork_core_model::Json;
 use serde_json::json;
@@ -61,21 +61,21 @@ fn owns_count(entry: &Json) -> bool {
 
 /// Whether Formwork has applied an object, but has not set the count that it has.
 pub(super) fn has_foreign_count(live: &Json) -> bool {
-    replicas(live).is_some() && entries(live).iter().any(|entry| is_ours(entry) && !owns_count(entry))
+    replicas(live).is_some() && managers_of(live).iter().any(|entry| is_ours(entry) && !owns_count(entry))
 }
 
 /// Whether an object's count was last set by a manager whose name begins so.
 pub(crate) fn was_scaled_by(live: &Json, manager: &str) -> bool {
-    entries(live).iter().any(|entry| owns_count(entry) && text(&entry["manager"]).starts_with(manager))
+    managers_of(live).iter().any(|entry| owns_count(entry) && text(&entry["manager"]).starts_with(manager))
 }
 
 /// Adds a manager that holds an object's count, so that an apply without one does not reset it. Returns `false` if the
 /// object has such a manager already.
 pub(crate) fn hold_count(live: &mut Json) -> bool {
-    if entries(live).iter().any(|entry| entry["subresource"] == "scale" && owns_count(entry)) {
+    if managers_of(live).iter().any(|entry| entry["subresource"] == "scale" && owns_count(entry)) {
         return false;
     }
-    let mut all = entries(live).to_vec();
+    let mut all = managers_of(live).to_vec();
     all.push(json!({
         "manager": MANAGER,
         "operation": "Update",

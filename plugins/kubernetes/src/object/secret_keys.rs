@@ -3,7 +3,7 @@
 //! The server takes a field from its manager when another one changes or removes it. So each write records its keys in
 //! an annotation, and a key that is recorded but no longer ours has changed.
 
-use super::fields::{entries, is_ours};
+use super::fields::{is_ours, managers_of};
 use super::{SECRET_FIELDS, Type, is_secret};
 use crate::kinds::EXTRA_FIELDS;
 use formwork_core_model::{CHANGED_SECRETS, Json};
@@ -46,12 +46,12 @@ pub(super) fn changed(of: Type, live: &Json, prior: Option<&Json>) -> Option<Jso
     }
     let mut changed = json!({});
     if let Some(keys) = recorded(live) {
-        let ours = entries(live).iter().find(|entry| is_ours(entry)).unwrap_or(&Json::Null);
+        let ours = managers_of(live).iter().find(|entry| is_ours(entry)).unwrap_or(&Json::Null);
         for (field, key) in keys {
             let exists = !live["data"][key].is_null();
             let is_still_ours = !ours["fieldsV1"]["f:data"][format!("f:{key}")].is_null();
             // Without any managers, as after some restores, only a removal shows.
-            if !exists || !is_still_ours && !entries(live).is_empty() {
+            if !exists || !is_still_ours && !managers_of(live).is_empty() {
                 changed[field][key] = exists.into();
             }
         }

@@ -1,7 +1,7 @@
 //! Recognises the objects that belong to the cluster or to a controller. Discovery (the search for unmanaged objects)
 //! skips them.
 
-use super::fields::{entries, is_ours, is_users};
+use super::fields::{is_ours, is_users, managers_of};
 use super::{is_secret, is_terminating, items, text};
 use formwork_core_model::Json;
 
@@ -14,7 +14,7 @@ const GENERATED_SECRETS: [&str; 3] =
 /// Whether an object belongs to the cluster, to a controller or to Helm, or is being deleted.
 pub(crate) fn is_system(live: &Json) -> bool {
     let metadata = &live["metadata"];
-    let entries = entries(live);
+    let entries = managers_of(live);
     let is_only_of_control_plane =
         entries.iter().any(|entry| entry["subresource"] != "status") && !entries.iter().any(is_users);
     SYSTEM_NAMESPACES.contains(&text(&metadata["namespace"]))
@@ -38,7 +38,7 @@ pub(crate) fn is_aggregation_remnant(live: &Json, declared: &Json) -> bool {
     if live["kind"] != "ClusterRole" || !live["aggregationRule"].is_null() {
         return false;
     }
-    let entries = entries(live);
+    let entries = managers_of(live);
     if !entries.is_empty() {
         return entries.iter().all(|entry| entry["manager"] == "clusterrole-aggregation-controller");
     }
@@ -52,5 +52,5 @@ pub(crate) fn is_aggregation_remnant(live: &Json, declared: &Json) -> bool {
 
 /// Whether Formwork has created or updated an object.
 pub(crate) fn is_applied_by_us(live: &Json) -> bool {
-    entries(live).iter().any(is_ours)
+    managers_of(live).iter().any(is_ours)
 }

@@ -69,7 +69,7 @@ async fn read(session: &Session, is_wanted: &(dyn Fn(&str) -> bool + Sync)) -> R
     };
     let mut wanted: Vec<String> =
         members(&index["paths"]).filter_map(|(path, _)| api_version(path)).collect();
-    wanted.retain(|api_version| is_built_in(api_version) || is_wanted(group_of(api_version)));
+    wanted.retain(|api_version| kinds::has_version(api_version) || is_wanted(group_of(api_version)));
     if wanted.len() > MAX_DOCUMENTS {
         let message =
             format!("the cluster has over {MAX_DOCUMENTS} API versions: choose some with `--groups`");
@@ -77,12 +77,12 @@ async fn read(session: &Session, is_wanted: &(dyn Fn(&str) -> bool + Sync)) -> R
     }
     // Built-in APIs come first, since the first schema of a name stays. An aggregated API may repeat Kubernetes'
     // schemas, from another release.
-    wanted.sort_by_key(|api_version| !is_built_in(api_version));
+    wanted.sort_by_key(|api_version| !kinds::has_version(api_version));
     let get = |api_version: String| async move {
         let root = if group_of(&api_version).is_empty() { "api" } else { "apis" };
         let document = session.get(&format!("/openapi/v3/{root}/{api_version}")).await;
         // For an extension, discovery reveals the kinds that its OpenAPI document lacks.
-        let discovery = if document.is_ok() && !is_built_in(&api_version) {
+        let discovery = if document.is_ok() && !kinds::has_version(&api_version) {
             session.get(&format!("/{root}/{api_version}")).await.unwrap_or_default()
         } else {
             Json::Null
@@ -109,7 +109,7 @@ async fn read(session: &Session, is_wanted: &(dyn Fn(&str) -> bool + Sync)) -> R
                 }
             }
             // A failing extension is only reported, but a built-in API is required.
-            Err(failure) if is_built_in(&api_version) || Instant::now() >= session.deadline => {
+            Err(failure) if kinds::has_version(&api_version) || Instant::now() >= session.deadline => {
                 return Err(failure);
             }
             Err(failure) => fetched.unread.push((api_version, failure.shown(&Redactor::new()).message)),
@@ -127,8 +127,4 @@ fn api_version(path: &str) -> Option<String> {
         }
         _ => None,
     }
-}
-
-fn is_built_in(api_version: &str) -> bool {
-    kinds::all().iter().any(|kind| kind.api_version == api_version)
 }

@@ -7,7 +7,7 @@ mod rows;
 pub use fetch::{Fetched, fetch};
 pub use rows::Rows;
 
-use crate::object::{items, text};
+use crate::object::{items, join_version, text};
 use formwork_core_model::Json;
 use serde_json::Map;
 use std::collections::BTreeMap;
@@ -129,11 +129,7 @@ fn is_system_kind(api_version: &str, kind: &str) -> bool {
 
 /// The API version and the kind of a `{group, version, kind}`.
 fn identity(kind: &Json) -> (String, String) {
-    let api_version = match (text(&kind["group"]), text(&kind["version"])) {
-        ("", version) => version.to_owned(),
-        (group, version) => format!("{group}/{version}"),
-    };
-    (api_version, text(&kind["kind"]).to_owned())
+    (join_version(text(&kind["group"]), text(&kind["version"])), text(&kind["kind"]).to_owned())
 }
 
 /// The name of the schema that another refers to. Version 3 wraps references in `allOf`.

@@ -186,11 +186,8 @@ async fn read_deleted(session: &Session, deletes: &Deletes) -> Objects {
             groups.entry((&key.group, &key.kind, &key.namespace)).or_default().push(identity.clone());
         }
     }
-    let mut reads = Vec::new();
-    for group in groups.into_values() {
-        reads.push(read_group(session, group));
-    }
-    let read = join_all(reads).await.into_iter().flatten().flatten();
+    let reads = join_all(groups.into_values().map(|group| read_group(session, group)));
+    let read = reads.await.into_iter().flatten().flatten();
     read.filter_map(|(identity, live)| Some((identity, live?))).collect()
 }
 

@@ -1,6 +1,6 @@
 //! Finds the objects that keep a namespace of `createNamespace`: those that outlast a plan's deletes, and may hold data.
 
-use super::listing::{Kinds, is_extension, list_each};
+use super::listing::{Kinds, list_each};
 use super::{Deletes, Key, identity_of};
 use crate::calls::handover::CLAIM;
 use crate::connection::Session;
@@ -85,7 +85,7 @@ pub(super) async fn leftovers(
             }
             // Its CRD has just been deleted.
             Err(failure) if matches!(failure.cause, Cause::Missing | Cause::NoKind) => {}
-            Err(failure) if failure.code().may_pass() && !is_extension(&kind.api.api_version) => {
+            Err(failure) if failure.code().may_pass() && kinds::has_version(&kind.api.api_version) => {
                 return Err(failure);
             }
             Err(_) => found.unlisted = Some(kind.api.plural.clone()),

@@ -1,11 +1,11 @@
 //! Finds the kinds of a cluster, and lists their objects.
 
 use crate::calls::apis::index;
-use crate::calls::{api_of, escaped, list_all};
+use crate::calls::{api_of, list_all, resources_of};
 use crate::connection::{Route, Session};
 use crate::failure::{Cause, Failure};
 use crate::kinds;
-use crate::object::{Identity, items, text};
+use crate::object::{Identity, items, join_version, text};
 use formwork_core_model::Json;
 use futures_util::future::{join, join_all};
 use std::collections::BTreeSet;
@@ -58,11 +58,6 @@ fn is_permanent(failure: &Failure) -> bool {
     matches!(failure.cause, Cause::Denied | Cause::Invalid | Cause::Missing | Cause::NoKind)
 }
 
-/// Whether an API version is not one of the server's own, and so may be down for good.
-pub(super) fn is_extension(api_version: &str) -> bool {
-    kinds::all().iter().all(|kind| kind.api_version != api_version)
-}
-
 impl Kinds {
     /// As [`discover`](Self::discover), but a transient failure is an error: an incomplete list must not allow a
     /// delete.
@@ -78,7 +73,7 @@ impl Kinds {
     /// built-in API.
     fn skip(&mut self, description: String, api_version: &str, failure: Failure) {
         self.unlisted.push(description);
-        if !is_permanent(&failure) && !is_extension(api_version) {
+        if !is_permanent(&failure) && kinds::has_version(api_version) {
             self.failure = Some(failure);
         }
     }
@@ -102,15 +97,8 @@ impl Kinds {
             }
             Err(failure) => kinds.skip("the kinds outside the core group".to_owned(), "v1", failure),
         }
-        let path = |version: &String| {
-            format!("/{}/{}", if version == "v1" { "api" } else { "apis" }, escaped(version))
-        };
-        let paths: Vec<String> = versions.iter().map(path).collect();
-        let mut reads = Vec::new();
-        for path in &paths {
-            reads.push(session.get(path));
-        }
-        for (version, document) in versions.iter().zip(join_all(reads).await) {
+        let reads = join_all(versions.iter().map(|version| resources_of(session, version)));
+        for (version, document) in versions.iter().zip(reads.await) {
             match document {
                 Ok(document) => {
                     for resource in items(&document["resources"]) {
@@ -133,10 +121,7 @@ impl Kinds {
         for group in items(&document["items"]) {
             let mut plurals = BTreeSet::new();
             for version in items(&group["versions"]) {
-                let api_version = match text(&group["metadata"]["name"]) {
-                    "" => text(&version["version"]).to_owned(),
-                    name => format!("{name}/{}", text(&version["version"])),
-                };
+                let api_version = join_version(text(&group["metadata"]["name"]), text(&version["version"]));
                 if version["freshness"] == "Stale" {
                     self.unlisted.push(format!("the kinds of `{api_version}`"));
                     continue;
@@ -173,11 +158,7 @@ pub(super) async fn list_each<'k>(
     kinds: &'k [Listable],
     namespace: &str,
 ) -> Vec<(&'k Listable, ListOutcome)> {
-    let mut lists = Vec::new();
-    for kind in kinds {
-        lists.push(list(session, kind, namespace));
-    }
-    let listed = join_all(lists).await;
+    let listed = join_all(kinds.iter().map(|kind| list(session, kind, namespace))).await;
     kinds.iter().zip(listed).collect()
 }
 
@@ -194,7 +175,7 @@ pub(super) async fn search(
         match listed {
             Ok(objects) => found.extend(objects),
             Err(failure) if is_permanent(&failure) => {}
-            Err(_) if is_extension(&kind.api.api_version) && !is_needed(kind) => {}
+            Err(_) if !kinds::has_version(&kind.api.api_version) && !is_needed(kind) => {}
             Err(failure) => {
                 let message = format!("cannot search `{}` for marked objects: {failure}", kind.api.plural);
                 return Err(Failure { message, ..failure });

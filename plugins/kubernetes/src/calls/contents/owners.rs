@@ -209,11 +209,7 @@ pub(super) async fn read_group(
                 .collect());
         }
     }
-    let mut reads = Vec::new();
-    for identity in group {
-        reads.push(read_one(session, identity));
-    }
-    try_join_all(reads).await
+    try_join_all(group.into_iter().map(|identity| read_one(session, identity))).await
 }
 
 /// Reads one object; `None` if it does not exist.
