@@ -65,7 +65,7 @@ impl Helm {
             command.env(variable, percentage);
         }
         let name = format!("`helm {}`", arguments[0].to_string_lossy());
-        program::run(command, input.map(str::as_bytes)).map(|output| output.stdout).map_err(|failure| {
+        program::run(command, input.map(str::as_bytes)).map_err(|failure| {
             match failure {
                 Failure::Missing => HelmError::from("`helm` is not on the PATH".to_owned())
                     .hint("install Helm 3 or 4: https://helm.sh/docs/intro/install/"),

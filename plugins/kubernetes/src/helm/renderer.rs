@@ -40,11 +40,6 @@ pub struct Charts {
 }
 
 impl Renderer for Charts {
-    /// Renders the chart for a new cluster of the target's version.
-    fn render(&self, request: &Request<'_>) -> Result<Rendered, Vec<Diagnostic>> {
-        self.render_for(request, &Capabilities::assumed(request.minor), &RenderContext::default())
-    }
-
     /// Searches the chart's files and values for uses of the cluster's version and APIs.
     fn needs(&self, request: &Request<'_>) -> Result<Needs, Vec<Diagnostic>> {
         let settings = Settings::from_request(request).map_err(|error| vec![error])?;
@@ -56,7 +51,7 @@ impl Renderer for Charts {
         Ok(super::needs::find(&path, settings, values.real))
     }
 
-    fn render_for(
+    fn render(
         &self,
         request: &Request<'_>,
         capabilities: &Capabilities,

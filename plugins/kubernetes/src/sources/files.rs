@@ -1,6 +1,8 @@
 //! Reads files and folders of manifests.
 
 use super::{Document, Rendered, Renderer, Request, error, located, no_objects_error, problem, warning};
+use crate::capabilities::Capabilities;
+use crate::helm::RenderContext;
 use crate::manifests::{self, FileLine};
 use formwork_core_model::{Diagnostic, Json};
 use formwork_diagnostics::text;
@@ -59,7 +61,12 @@ pub(super) struct Files;
 
 impl Renderer for Files {
     /// Reads the manifests of every file and folder in `path`, except those that match `exclude`.
-    fn render(&self, request: &Request<'_>) -> Result<Rendered, Vec<Diagnostic>> {
+    fn render(
+        &self,
+        request: &Request<'_>,
+        _: &Capabilities,
+        _: &RenderContext,
+    ) -> Result<Rendered, Vec<Diagnostic>> {
         let roots = texts(request, "path");
         let excluded = texts(request, "exclude");
         if roots.is_empty() {

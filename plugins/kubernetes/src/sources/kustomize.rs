@@ -3,6 +3,8 @@
 use super::files::{shown, unreadable};
 use super::program::{self, Failure};
 use super::{Document, Rendered, Renderer, Request, error, objects, problem, unstable};
+use crate::capabilities::Capabilities;
+use crate::helm::RenderContext;
 use crate::manifests::{self, Manifest};
 use formwork_core_model::Diagnostic;
 use std::collections::HashSet;
@@ -63,7 +65,12 @@ const BEFORE_NAME: &[&str] = &[
 pub(super) struct Kustomize;
 
 impl Renderer for Kustomize {
-    fn render(&self, request: &Request<'_>) -> Result<Rendered, Vec<Diagnostic>> {
+    fn render(
+        &self,
+        request: &Request<'_>,
+        _: &Capabilities,
+        _: &RenderContext,
+    ) -> Result<Rendered, Vec<Diagnostic>> {
         render(request).map_err(|mistake| vec![mistake])
     }
 
@@ -143,7 +150,7 @@ fn build(directory: &Path, enables_helm: bool) -> Result<Vec<Manifest>, Diagnost
             _ => mistake,
         }
     })?;
-    manifests::read(&format!("the output of `kubectl kustomize {name}`"), &output.stdout)
+    manifests::read(&format!("the output of `kubectl kustomize {name}`"), &output)
         .map_err(|mistake| problem(&mistake, false))
 }
 

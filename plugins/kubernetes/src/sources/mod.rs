@@ -38,11 +38,16 @@ pub(crate) const UNINSTALL: &str = "remove it from the forma and apply, or run `
 
 /// Produces the documents of one kind of source.
 pub trait Renderer: Send + Sync {
-    /// Reads or renders the documents. The call blocks. It is made once for each distinct request of a command.
+    /// Reads the documents, or renders them for a cluster. The call blocks. It is made once for each distinct set of arguments.
     ///
     /// # Errors
     /// Every mistake that was found. None may quote a secret.
-    fn render(&self, request: &Request<'_>) -> Result<Rendered, Vec<Diagnostic>>;
+    fn render(
+        &self,
+        request: &Request<'_>,
+        _: &Capabilities,
+        _: &RenderContext,
+    ) -> Result<Rendered, Vec<Diagnostic>>;
 
     /// The facts about its cluster that a source reads. By default there are none.
     ///
@@ -50,19 +55,6 @@ pub trait Renderer: Send + Sync {
     /// As for [`render`](Self::render).
     fn needs(&self, _request: &Request<'_>) -> Result<cluster::Needs, Vec<Diagnostic>> {
         Ok(cluster::Needs::default())
-    }
-
-    /// Renders the documents for a cluster. It is called once for each distinct set of arguments.
-    ///
-    /// # Errors
-    /// As for [`render`](Self::render).
-    fn render_for(
-        &self,
-        request: &Request<'_>,
-        _: &Capabilities,
-        _: &RenderContext,
-    ) -> Result<Rendered, Vec<Diagnostic>> {
-        self.render(request)
     }
 
     /// Whether its documents are installed as Helm would install them.
@@ -322,7 +314,7 @@ impl Sources {
         if let Some(known) = cache.get(&key) {
             return Ok(known.clone());
         }
-        let output = renderer.render_for(request, capabilities, render_context)?;
+        let output = renderer.render(request, capabilities, render_context)?;
         if output.documents.is_empty() && !output.outcome.is_question() {
             return Err(vec![no_objects_error(
                 "",

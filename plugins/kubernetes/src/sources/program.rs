@@ -13,14 +13,6 @@ const MAX_BYTES: u64 = 256 << 20;
 /// How often its end is looked for, once it has closed its streams.
 const POLL: Duration = Duration::from_millis(2);
 
-/// The output of a successful program. It has no `Debug`, since that may be secret.
-pub struct Output {
-    /// Its standard output.
-    pub stdout: String,
-    /// Its standard error.
-    pub stderr: String,
-}
-
 /// Why a program gave no output. Each message continues a sentence whose subject is the program.
 #[derive(Debug, thiserror::Error)]
 pub enum Failure {
@@ -50,11 +42,11 @@ impl From<io::Error> for Failure {
     }
 }
 
-/// Runs a program to its end, with `input` on its standard input.
+/// Runs a program to its end, with `input` on its standard input, and returns its standard output.
 ///
 /// # Errors
 /// [`Failure`].
-pub fn run(mut command: Command, input: Option<&[u8]>) -> Result<Output, Failure> {
+pub fn run(mut command: Command, input: Option<&[u8]>) -> Result<String, Failure> {
     let stdin = if input.is_some() { Stdio::piped() } else { Stdio::null() };
     let mut child = command.stdin(stdin).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()?;
     if let Some((mut stdin, input)) = child.stdin.take().zip(input.map(<[u8]>::to_vec)) {
@@ -75,7 +67,7 @@ fn boxed(stream: impl Read + Send + 'static) -> Box<dyn Read + Send> {
 }
 
 /// Collects a program's output and waits for its exit, within the limits on time and size.
-fn finish(child: &mut Child) -> Result<Output, Failure> {
+fn finish(child: &mut Child) -> Result<String, Failure> {
     let end = Instant::now() + TIME_LIMIT;
     let (sender, receiver) = mpsc::channel();
     let streams = [child.stdout.take().map(boxed), child.stderr.take().map(boxed)];
@@ -105,10 +97,8 @@ fn finish(child: &mut Child) -> Result<Output, Failure> {
         }
     };
     let [stdout, stderr] = printed;
-    let stderr = String::from_utf8_lossy(&stderr).into_owned();
     if !status.success() {
-        return Err(Failure::Failed { stderr });
+        return Err(Failure::Failed { stderr: String::from_utf8_lossy(&stderr).into_owned() });
     }
-    let stdout = String::from_utf8(stdout).map_err(|_| Failure::Io("its output is not UTF-8".to_owned()))?;
-    Ok(Output { stdout, stderr })
+    String::from_utf8(stdout).map_err(|_| Failure::Io("its output is not UTF-8".to_owned()))
 }
