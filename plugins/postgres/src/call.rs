@@ -294,7 +294,7 @@ async fn read_as_declared(
 ) -> Result<Option<Json>, Failure> {
     let Some(mut found) = kind.read(session, id, known).await? else { return Ok(None) };
     if let Some(declared) = known.first() {
-        respell(kind, session, id, &mut found, &without_additions(declared)).await?;
+        respell(kind, session, &mut found, &without_additions(declared)).await?;
     }
     if kind.id_parts().len() > 1 {
         found["id"] = id.native().as_str().into();
@@ -307,21 +307,20 @@ async fn read_as_declared(
 pub(crate) async fn respell(
     kind: &dyn Kind,
     session: &Session,
-    id: &Id,
     found: &mut Json,
     declared: &Json,
 ) -> Result<bool, Failure> {
     align(found, declared);
     // A comparison may create temporary objects, so it runs in a savepoint that is rolled back, and on a copy.
     let mut spelled = found.clone();
-    let mut outcome = session.try_out(kind.respell(session, id, &mut spelled, declared)).await?;
+    let mut outcome = session.try_out(kind.respell(session, &mut spelled, declared)).await?;
     // The user may lack privileges that the owner has, so try again with borrowed roles.
     if outcome.is_err() && !session.server.is_superuser {
         spelled.clone_from(found);
         let as_owner = async {
             // The trial's rollback gives the roles back.
             borrow::grant(session, &borrow::involved(session, &[&*found]).await?).await?;
-            kind.respell(session, id, &mut spelled, declared).await
+            kind.respell(session, &mut spelled, declared).await
         };
         outcome = session.try_out(as_owner).await?;
     }

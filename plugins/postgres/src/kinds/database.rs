@@ -234,13 +234,7 @@ impl Kind for Database {
     }
 
     /// Takes the declared spelling of the settings, and of the encoding if it is an alias of the stored one.
-    async fn respell(
-        &self,
-        session: &Session,
-        _id: &Id,
-        found: &mut Json,
-        declared: &Json,
-    ) -> Result<(), Failure> {
+    async fn respell(&self, session: &Session, found: &mut Json, declared: &Json) -> Result<(), Failure> {
         settings::respell(found, declared);
         let other = declared["encoding"].as_str().map(str::to_owned);
         let same = "SELECT WHERE pg_char_to_encoding($1::text::name) = pg_char_to_encoding($2::text::name)";

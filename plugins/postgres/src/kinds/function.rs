@@ -278,13 +278,7 @@ impl Kind for Function {
     }
 
     /// Takes the declared spelling of the settings, the arguments and the return type, where they mean the same.
-    async fn respell(
-        &self,
-        session: &Session,
-        _id: &Id,
-        found: &mut Json,
-        declared: &Json,
-    ) -> Result<(), Failure> {
+    async fn respell(&self, session: &Session, found: &mut Json, declared: &Json) -> Result<(), Failure> {
         settings::respell(found, declared);
         let spelled = ["arguments", "returns"];
         if spelled.iter().all(|name| declared.get(name).is_none_or(|text| found.get(name) == Some(text))) {

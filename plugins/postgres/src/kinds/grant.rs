@@ -253,16 +253,18 @@ impl Kind for Grant {
     }
 
     /// Takes the declared spelling of a function's arguments, if it names the same function.
-    async fn respell(
-        &self,
-        session: &Session,
-        id: &Id,
-        found: &mut Json,
-        declared: &Json,
-    ) -> Result<(), Failure> {
+    async fn respell(&self, session: &Session, found: &mut Json, declared: &Json) -> Result<(), Failure> {
         let Some(other) = declared.get("arguments").and_then(Json::as_str) else { return Ok(()) };
-        let key = Key { arguments: other, ..Key::of_id(id)? };
-        if key.find(session).await?.is_ok_and(|same| same.arguments == id.part(4)) {
+        let part = |name: &str| found[name].as_str().unwrap_or_default();
+        let kind = ObjectType::from_keyword(part("objectType"))?;
+        let key = Key {
+            kind,
+            schema: part("schema"),
+            object: part("object"),
+            arguments: other,
+            role: part("role"),
+        };
+        if key.find(session).await?.is_ok_and(|same| same.arguments == part("arguments")) {
             found["arguments"] = other.into();
         }
         Ok(())

@@ -102,14 +102,7 @@ pub(crate) trait Kind: Send + Sync {
     async fn read(&self, session: &Session, id: &Id, known: &[&Json]) -> Result<Option<Json>, Failure>;
 
     /// Gives `found` the declared spelling wherever the two mean the same, so that PostgreSQL's own is not drift.
-    async fn respell(
-        &self,
-        session: &Session,
-        id: &Id,
-        found: &mut Json,
-        declared: &Json,
-    ) -> Result<(), Failure> {
-        let _ = (session, id, found, declared);
+    async fn respell(&self, _session: &Session, _found: &mut Json, _declared: &Json) -> Result<(), Failure> {
         Ok(())
     }
 

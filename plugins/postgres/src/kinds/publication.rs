@@ -181,13 +181,7 @@ impl Kind for Publication {
     }
 
     /// Takes the declared order of each table's columns, and the declared spelling of its row filter.
-    async fn respell(
-        &self,
-        session: &Session,
-        _id: &Id,
-        found: &mut Json,
-        declared: &Json,
-    ) -> Result<(), Failure> {
+    async fn respell(&self, session: &Session, found: &mut Json, declared: &Json) -> Result<(), Failure> {
         for_each_table(found, declared, |table, wanted| {
             let names = |of: &Json| {
                 let columns = of.get("columns").and_then(Json::as_array);

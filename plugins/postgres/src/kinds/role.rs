@@ -203,13 +203,7 @@ impl Kind for Role {
     }
 
     /// Takes the declared spelling of the settings, and of `validUntil` if it is the same instant.
-    async fn respell(
-        &self,
-        session: &Session,
-        _id: &Id,
-        found: &mut Json,
-        declared: &Json,
-    ) -> Result<(), Failure> {
+    async fn respell(&self, session: &Session, found: &mut Json, declared: &Json) -> Result<(), Failure> {
         settings::respell(found, declared);
         // A role without an expiry is valid for ever.
         if found.get("validUntil").is_none()

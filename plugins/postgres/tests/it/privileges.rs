@@ -193,3 +193,16 @@ async fn a_role_is_not_a_member_of_the_roles_that_it_creates() {
     fixture.sql("SET ROLE creator; CREATE ROLE creation").await;
     assert_eq!(fixture.seen(ROLE, &id, Some(&made)).await, made);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_grant_whose_id_has_another_spelling_keeps_its_declared_arguments() {
+    let Some(fixture) = Fixture::new().await else { return };
+    fixture.sql("CREATE FUNCTION app.f(integer) RETURNS integer LANGUAGE sql AS 'SELECT 1'").await;
+    let declared = json!({
+        "database": fixture.database, "objectType": "FUNCTION", "schema": "app", "object": "f", "arguments": "int",
+        "role": "public", "privileges": ["EXECUTE"],
+    });
+    let (id, _) = fixture.made(GRANT, declared.clone()).await;
+    let imported = id.as_str().replace("/integer/", "/int/").into();
+    assert_eq!(fixture.seen(GRANT, &imported, Some(&declared)).await["arguments"], "int");
+}

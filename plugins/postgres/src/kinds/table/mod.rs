@@ -99,13 +99,7 @@ impl Kind for Table {
     }
 
     /// Takes the declared spelling of types and expressions, where they mean the same.
-    async fn respell(
-        &self,
-        session: &Session,
-        _id: &Id,
-        found: &mut Json,
-        declared: &Json,
-    ) -> Result<(), Failure> {
+    async fn respell(&self, session: &Session, found: &mut Json, declared: &Json) -> Result<(), Failure> {
         found::respell(session, found, declared).await
     }
 

@@ -27,7 +27,7 @@ pub(super) async fn update(call: &Call, id: &Id, request: &ReviewRequest) -> Res
     let review = match found::oid_of(&session, id.part(1), id.part(2)).await? {
         Some(oid) => match taken_name(&session, id, request).await? {
             Some(message) => Review::default().reject(Path::of(["name"]), message),
-            None => review_table(&session, id, oid, &request.prior_properties, &desired).await?,
+            None => review_table(&session, oid, &request.prior_properties, &desired).await?,
         },
         None => Review::default(),
     };
@@ -67,16 +67,10 @@ fn known_part(id: &Id, request: &ReviewRequest) -> Option<Json> {
 }
 
 /// Compares a table with its declaration, and reports the data that would be lost and the steps that would fail.
-async fn review_table(
-    session: &Session,
-    id: &Id,
-    oid: u32,
-    prior: &Json,
-    desired: &Json,
-) -> Result<Review, Failure> {
+async fn review_table(session: &Session, oid: u32, prior: &Json, desired: &Json) -> Result<Review, Failure> {
     let declared: Properties = read(desired)?;
     let Some(mut current) = found::by_oid(session, oid).await? else { return Ok(Review::default()) };
-    if !respell(&super::Table, session, id, &mut current, desired).await? {
+    if !respell(&super::Table, session, &mut current, desired).await? {
         spell_as_before(&mut current, prior, desired);
     }
     // The statements are built only to learn whether the apply would reject the change.
