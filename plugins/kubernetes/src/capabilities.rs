@@ -41,7 +41,7 @@ pub struct Capabilities {
 
 impl Capabilities {
     /// The capabilities of a new cluster of a minor version. Nothing is known of one that is older than the schema.
-    pub(crate) fn assumed(minor: u32) -> Self {
+    pub fn assumed(minor: u32) -> Self {
         let mut assumed = Self {
             version: format!("v1.{minor}.0"),
             minor: minor.to_string(),

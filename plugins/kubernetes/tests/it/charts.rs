@@ -1,7 +1,8 @@
 //! The runs of the real `helm` that rendering a chart takes, and the fields that they find to be random.
 
 use formwork_core_model::{Diagnostic, Expr, ExprLeaf, Json, Path};
-use formwork_plugin_kubernetes::helm::{Charts, Helm, Pin, Pins, Remote, Store};
+use formwork_plugin_kubernetes::Capabilities;
+use formwork_plugin_kubernetes::helm::{Charts, Helm, Pin, Pins, Remote, RenderContext, Store};
 use formwork_plugin_kubernetes::sources::{Rendered, Renderer as _, Request};
 use formwork_rig::{Part, close_environment, or_skip, output_of};
 use serde_json::json;
@@ -63,7 +64,7 @@ impl Site {
         fs::write(&log, "").unwrap();
         let store = Store { directory: self.directory.path().join("store"), helm: Helm(self.helm.clone()) };
         let settings = Expr::from(settings);
-        let rendered = Charts { store, pins: Box::new(NoPins) }.render(&Request {
+        let request = Request {
             label: "shop",
             stack: "s",
             settings: &settings,
@@ -73,7 +74,10 @@ impl Site {
             directory: self.directory.path(),
             command: "apply",
             target_config: None,
-        });
+        };
+        let charts = Charts { store, pins: Box::new(NoPins) };
+        let rendered =
+            charts.render(&request, &Capabilities::assumed(request.minor), &RenderContext::default());
         (rendered, fs::read_to_string(log).unwrap().lines().map(str::to_owned).collect())
     }
 }
