@@ -268,7 +268,8 @@ impl ResourcePlugin for KubernetesPlugin {
                 }
                 settled => settled?,
             };
-            Ok(with_findings(calls::dry_run(&session, &request, &mut declared).await?, settled))
+            let opinion = calls::dry_run(&session, &request, &mut declared).await;
+            opinion.map(|opinion| with_findings(opinion, settled))
         };
         match tried.await {
             Ok(opinion) => Ok(with_findings(opinion, early)),
