@@ -11,7 +11,7 @@ mod writer;
 pub use crate::rules::{domain_tx, objects_of};
 pub use snapshots::Snapshots;
 pub use tables::{
-    DUMPED, Holder, IndexTables, Lease, LeaseTables, ObjectTables, OperationTables, RecordTables, Rehearsal,
-    RowHead, RowPlacement, RowTables, StoreResult, Tables, is_going,
+    DUMPED, IndexTables, Lease, LeaseTables, ObjectTables, OperationTables, RecordTables, Rehearsal, RowHead,
+    RowPlacement, RowTables, StoreResult, Tables, is_going,
 };
 pub use writer::{Backend, Write};

@@ -128,7 +128,7 @@ impl<S: Snapshots> Reader for S {
     async fn open_operations(&self) -> Result<Vec<OpenOperation>, StoreError> {
         self.read(|tables| {
             let leases = tables.held_leases()?.into_iter();
-            let holders: Vec<_> = leases.filter_map(rules::holder_of).collect();
+            let holders: Vec<_> = leases.filter_map(|lease| lease.holder).collect();
             let mut open = Vec::new();
             for (id, record) in tables.open_operations()? {
                 let holder = holders.iter().find(|holder| holder.operation == id).cloned();
@@ -190,7 +190,7 @@ impl<S: Snapshots> Reader for S {
 
     async fn lease(&self, stack: &StackId) -> Result<Option<LeaseHolder>, StoreError> {
         let stack = stack.clone();
-        self.read(move |tables| Ok(tables.lease(&stack)?.and_then(rules::holder_of))).await
+        self.read(move |tables| Ok(tables.lease(&stack)?.and_then(|lease| lease.holder))).await
     }
 
     async fn blocker(&self, wanted: &[Lock]) -> Result<Option<LeaseHolder>, StoreError> {

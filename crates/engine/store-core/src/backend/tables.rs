@@ -5,13 +5,12 @@
 //! An effect is the stored outcome of a job on objects.
 
 use crate::{
-    AuditRecord, FoundEntry, HistoryEntry, HistoryKey, KeyRange, Link, ListQuery, OwnedObject, Page,
-    Referrer, SavedPlan, StoreError, StoredObject, TargetUse, TypeAtTarget, UniqueKey, UseFilter,
+    AuditRecord, FoundEntry, HistoryEntry, HistoryKey, KeyRange, LeaseHolder, Link, ListQuery, OwnedObject,
+    Page, Referrer, SavedPlan, StoreError, StoredObject, TargetUse, TypeAtTarget, UniqueKey, UseFilter,
 };
 use formwork_core_model::{
-    ClientToken, Event, Fence, IntentKind, JournalEntry, Json, Label, OperationId, OperationRecord, OwnerId,
-    Plan, PlanHash, ProjectId, Row, RowId, RowStatus, Sealed, SlotId, StackId, TargetName, Timestamp,
-    TypeName,
+    ClientToken, Event, Fence, IntentKind, JournalEntry, Json, Label, OperationId, OperationRecord, Plan,
+    PlanHash, ProjectId, Row, RowId, RowStatus, Sealed, SlotId, StackId, TargetName, Timestamp, TypeName,
 };
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -31,20 +30,7 @@ pub struct Lease {
     pub fence: Fence,
     /// The unfinished operation that holds the stack. It remains the holder until it finishes, even after the
     /// lease has expired.
-    pub holder: Option<Holder>,
-}
-
-/// The holder of a lease.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Holder {
-    /// The operation that holds the lease.
-    pub operation: OperationId,
-    /// The process that runs the operation.
-    pub owner: OwnerId,
-    /// When the lease was granted.
-    pub since: Timestamp,
-    /// When the lease expires unless it is renewed.
-    pub expires_at: Timestamp,
+    pub holder: Option<LeaseHolder>,
 }
 
 /// The columns of a row that can be read without decoding it, so that a damaged row can be overwritten.

@@ -6,7 +6,7 @@
 use super::MemTables;
 use super::state::NumberedOperation;
 use crate::backend::{
-    Holder, Lease, LeaseTables, OperationTables, RowHead, RowPlacement, RowTables, StoreResult, is_going,
+    Lease, LeaseTables, OperationTables, RowHead, RowPlacement, RowTables, StoreResult, is_going,
 };
 use crate::{
     FoundEntry, HistoryEntry, HistoryKey, OwnedObject, Page, Referrer, SavedPlan, StoreError, TypeAtTarget,
@@ -67,18 +67,16 @@ impl LeaseTables for MemTables<'_> {
 
     fn delete_lease(&mut self, stack: &StackId) -> StoreResult<()> {
         let state = &mut *self.state;
-        if let Some(Lease { holder: Some(Holder { operation, .. }), .. }) = state.leases.get(stack) {
-            state.leased.remove(&(operation.clone(), stack.clone()));
+        if let Some(Lease { holder: Some(holder), .. }) = state.leases.get(stack) {
+            state.leased.remove(&(holder.operation.clone(), stack.clone()));
         }
         state.leases.remove(stack);
         Ok(())
     }
 
     fn put_lease(&mut self, lease: &Lease) -> StoreResult<()> {
+        self.delete_lease(&lease.stack)?;
         let state = &mut *self.state;
-        if let Some(Lease { holder: Some(Holder { operation, .. }), .. }) = state.leases.get(&lease.stack) {
-            state.leased.remove(&(operation.clone(), lease.stack.clone()));
-        }
         if let Some(holder) = &lease.holder {
             state.leased.insert((holder.operation.clone(), lease.stack.clone()), ());
         }

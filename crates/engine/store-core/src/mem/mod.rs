@@ -12,8 +12,8 @@ mod table;
 
 pub use fault::Fault;
 
-use crate::backend::{Backend, Holder, LeaseTables, Snapshots, Tables, Write};
-use crate::{Clock, StoreError, SystemClock};
+use crate::backend::{Backend, LeaseTables, Snapshots, Tables, Write};
+use crate::{Clock, LeaseHolder, StoreError, SystemClock};
 use fault::Injected;
 use formwork_core_model::{Fence, StackId, Timestamp};
 use parking_lot::{Mutex, MutexGuard};
@@ -236,7 +236,7 @@ impl Inner {
             let Some(holder) = lease.holder else { continue };
             lease.fence = Fence(lease.fence.0 + 1);
             let expires_at = now.plus(STRANGER_TTL_MILLIS);
-            lease.holder = Some(Holder { owner: "stranger".into(), since: now, expires_at, ..holder });
+            lease.holder = Some(LeaseHolder { owner: "stranger".into(), since: now, expires_at, ..holder });
             tables.put_lease(&lease)?;
         }
         self.volatile.keep();

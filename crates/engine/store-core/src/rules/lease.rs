@@ -2,7 +2,7 @@
 //!
 //! A write that carries an older fence is rejected, so a process that has lost its lease stores nothing.
 
-use crate::backend::{Holder, Lease, StoreResult, Tables};
+use crate::backend::{Lease, StoreResult, Tables};
 use crate::locks::{is_temporary, own_lease};
 use crate::{LeaseGuard, LeaseHolder, Lock, StoreError, TakenOver};
 use formwork_core_model::{Fence, OperationId, OwnerId, StackId, Timestamp};
@@ -14,28 +14,10 @@ impl Lease {
         Self { stack: stack.clone(), fence: Fence(0), holder: None }
     }
 
-    /// Gives the lease a new holder and the next fence.
-    fn pass_to(&mut self, holder: Holder) {
-        self.fence = Fence(self.fence.0 + 1);
-        self.holder = Some(holder);
-    }
-
     /// Whether the lease has a holder and has not expired.
     pub(crate) fn is_running(&self, now: Timestamp) -> bool {
         self.holder.as_ref().is_some_and(|holder| holder.expires_at > now)
     }
-}
-
-/// Converts a lease that has a holder to its public form.
-pub(crate) fn holder_of(lease: Lease) -> Option<LeaseHolder> {
-    let Lease { stack, holder, .. } = lease;
-    holder.map(|Holder { operation, owner, since, expires_at }| LeaseHolder {
-        stack,
-        operation,
-        owner,
-        since,
-        expires_at,
-    })
 }
 
 /// The holder of a lock that excludes one of `wanted`. A lease that ran out still belongs to its operation until that
@@ -44,7 +26,7 @@ pub(crate) fn blocker(tables: &mut dyn Tables, wanted: &[Lock]) -> StoreResult<O
     let held: Vec<(Lock, Lease)> =
         tables.held_leases()?.into_iter().map(|lease| (Lock::of_lease(&lease.stack), lease)).collect();
     let in_the_way = wanted.iter().find_map(|lock| held.iter().find(|(other, _)| lock.excludes(other)));
-    Ok(in_the_way.and_then(|(_, lease)| holder_of(lease.clone())))
+    Ok(in_the_way.and_then(|(_, lease)| lease.holder.clone()))
 }
 
 /// The leases by which an operation would hold some locks, in id order. It has at least one, which fences its writes.
@@ -71,9 +53,15 @@ pub(super) fn grant(
     let since = tables.now()?;
     let expires_at = since.plus(ttl_millis);
     for lease in &mut leases {
-        let operation = operation.clone();
-        let owner = owner.clone();
-        lease.pass_to(Holder { operation, owner, since, expires_at });
+        let stack = lease.stack.clone();
+        lease.fence = Fence(lease.fence.0 + 1);
+        lease.holder = Some(LeaseHolder {
+            stack,
+            operation: operation.clone(),
+            owner: owner.clone(),
+            since,
+            expires_at,
+        });
         tables.put_lease(lease)?;
     }
     let fences = leases.into_iter().map(|lease| (lease.stack, lease.fence)).collect();
@@ -151,14 +139,9 @@ pub(crate) fn take_over(
     if leases.is_empty() {
         return Ok(TakenOver::Nothing);
     }
-    for lease in &leases {
-        let dead = lease.holder.as_ref().is_some_and(|holder| Some(&holder.owner) == dead);
-        if lease.is_running(now)
-            && !dead
-            && let Some(holder) = holder_of(lease.clone())
-        {
-            return Ok(TakenOver::Held(holder));
-        }
+    let mut holders = leases.iter().filter(|lease| lease.is_running(now)).flat_map(|lease| &lease.holder);
+    if let Some(holder) = holders.find(|holder| Some(&holder.owner) != dead) {
+        return Ok(TakenOver::Held(holder.clone()));
     }
     grant(tables, leases, operation, owner, ttl_millis).map(TakenOver::Taken)
 }

@@ -16,7 +16,7 @@ pub(crate) use cancel::{cancel_request, request_cancel};
 pub(crate) use commit::{commit, compact};
 pub(crate) use digest::logical_digest;
 pub(crate) use domain::domain;
-pub(crate) use lease::{blocker, holder_of, renew, take_over};
+pub(crate) use lease::{blocker, renew, take_over};
 pub use objects::domain_tx;
 pub(crate) use plans::save_plan;
 pub use rows::objects_of;

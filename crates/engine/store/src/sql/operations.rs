@@ -5,12 +5,12 @@
 
 use super::blobs::Sharing;
 use super::{Param, SqlRow, SqlTables, decode, encode, params, unseal};
-use crate::{FoundEntry, HistoryEntry, HistoryKey, Page, SavedPlan};
+use crate::{FoundEntry, HistoryEntry, HistoryKey, LeaseHolder, Page, SavedPlan};
 use formwork_core_model::{
     Fence, JournalEntry, Json, OperationId, OperationRecord, Plan, PlanHash, ProjectId, Sealed, SlotId,
     StackId, Timestamp,
 };
-use formwork_store_core::backend::{Holder, Lease, LeaseTables, OperationTables, Rehearsal, StoreResult};
+use formwork_store_core::backend::{Lease, LeaseTables, OperationTables, Rehearsal, StoreResult};
 use std::sync::Arc;
 
 /// The most bytes of a string that the outline of a plan keeps.
@@ -19,7 +19,8 @@ const LONGEST_IN_OUTLINE: usize = 64 << 10;
 fn lease(row: &dyn SqlRow) -> StoreResult<Lease> {
     let holder = match row.maybe_text(2)? {
         None => None,
-        Some(operation) => Some(Holder {
+        Some(operation) => Some(LeaseHolder {
+            stack: row.text(0)?.into(),
             operation: operation.into(),
             owner: row.text(3)?.into(),
             since: row.time(4)?,
