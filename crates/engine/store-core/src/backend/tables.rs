@@ -165,12 +165,8 @@ pub trait OperationTables {
 
     /// Returns the number of the journal's next entry.
     fn next_sequence(&mut self, operation: &OperationId) -> StoreResult<u64>;
-    /// Appends an entry to its operation's journal.
-    fn append_entry(&mut self, entry: &JournalEntry) -> StoreResult<()>;
     /// Appends consecutive entries of one operation. A backend may store several as one record.
-    fn append_entries(&mut self, entries: &[JournalEntry]) -> StoreResult<()> {
-        entries.iter().try_for_each(|entry| self.append_entry(entry))
-    }
+    fn append_entries(&mut self, entries: &[JournalEntry]) -> StoreResult<()>;
     /// Returns the journal of an operation, in order.
     fn journal(&mut self, operation: &OperationId) -> StoreResult<Vec<JournalEntry>>;
 
@@ -264,12 +260,8 @@ pub trait ObjectTables {
 
 /// Events, the audit log, and the dump from which the digest is computed.
 pub trait RecordTables {
-    /// Stores an event under the next number and returns that number.
-    fn append_event(&mut self, event: &Event) -> StoreResult<u64>;
     /// Stores events under the next numbers. A backend may store several as one record.
-    fn append_events(&mut self, events: &[Event]) -> StoreResult<()> {
-        events.iter().try_for_each(|event| self.append_event(event).map(drop))
-    }
+    fn append_events(&mut self, events: &[Event]) -> StoreResult<()>;
     /// Returns up to `limit` events of an operation numbered above `after`, in order.
     fn events(&mut self, operation: &OperationId, after: u64, limit: usize) -> StoreResult<Vec<Event>>;
     /// Appends a record to the audit log.

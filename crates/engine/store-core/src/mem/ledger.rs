@@ -237,8 +237,10 @@ impl OperationTables for MemTables<'_> {
         Ok(self.state.journal.range(of_it).next_back().map_or(0, |((_, last), _)| last + 1))
     }
 
-    fn append_entry(&mut self, entry: &JournalEntry) -> StoreResult<()> {
-        self.state.journal.insert((entry.operation.clone(), entry.sequence), Arc::new(entry.clone()));
+    fn append_entries(&mut self, entries: &[JournalEntry]) -> StoreResult<()> {
+        for entry in entries {
+            self.state.journal.insert((entry.operation.clone(), entry.sequence), Arc::new(entry.clone()));
+        }
         Ok(())
     }
 

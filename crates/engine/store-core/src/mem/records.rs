@@ -131,11 +131,13 @@ impl ObjectTables for MemTables<'_> {
 }
 
 impl RecordTables for MemTables<'_> {
-    fn append_event(&mut self, event: &Event) -> StoreResult<u64> {
-        let sequence = self.state.events.next_number();
-        self.state.operation_events.insert((event.operation.clone(), sequence), ());
-        self.state.events.insert(sequence, Arc::new(Event { sequence, ..event.clone() }));
-        Ok(sequence)
+    fn append_events(&mut self, events: &[Event]) -> StoreResult<()> {
+        for event in events {
+            let sequence = self.state.events.next_number();
+            self.state.operation_events.insert((event.operation.clone(), sequence), ());
+            self.state.events.insert(sequence, Arc::new(Event { sequence, ..event.clone() }));
+        }
+        Ok(())
     }
 
     fn events(&mut self, operation: &OperationId, after: u64, limit: usize) -> StoreResult<Vec<Event>> {

@@ -47,9 +47,7 @@ fn store(tables: &mut dyn Tables, begin: Begin) -> StoreResult<LeaseGuard> {
     }
     rows::claim_all(tables, &begin.claims)?;
     commit::append(tables, operation, &[begin.started])?;
-    for event in &begin.events {
-        tables.append_event(event)?;
-    }
+    tables.append_events(&begin.events)?;
     write_objects(tables, begin.objects, &begin.operation.stacks)?;
     for record in &begin.audit {
         tables.append_audit(record)?;

@@ -82,14 +82,13 @@ impl SqlTables<'_> {
         Ok(entries)
     }
 
-    /// Stores events under the next numbers, and returns the last of those.
-    pub(super) fn insert_events(&mut self, events: &[Event]) -> StoreResult<u64> {
-        let mut last = 0;
+    /// Stores events under the next numbers.
+    pub(super) fn insert_events(&mut self, events: &[Event]) -> StoreResult<()> {
         for run in events.chunk_by(same_run) {
             if run.len() >= SHORTEST_RUN {
                 let id = run[0].operation.as_str();
                 let body = self.pack("event of", id, run, Sharing::Whole(id))?;
-                last = self.insert_event_record(id, &body, run.len())?;
+                self.insert_event_record(id, &body, run.len())?;
                 continue;
             }
             for event in run {
@@ -99,14 +98,14 @@ impl SqlTables<'_> {
                     0 => encode("event of", id, event)?,
                     _ => encode("event of", id, &Event { sequence: 0, ..event.clone() })?,
                 };
-                last = self.insert_event_record(id, &body, 1)?;
+                self.insert_event_record(id, &body, 1)?;
             }
         }
-        Ok(last)
+        Ok(())
     }
 
-    /// Stores one record that holds `count` events under the number of the last of them, and returns that number.
-    fn insert_event_record(&mut self, operation: &str, body: &str, count: usize) -> StoreResult<u64> {
+    /// Stores one record that holds `count` events under the number of the last of them.
+    fn insert_event_record(&mut self, operation: &str, body: &str, count: usize) -> StoreResult<()> {
         // Writers take turns, so a number is visible only when all lower ones are: a cursor that
         // passed it has missed nothing. And none is given out while this job runs but by it.
         let before = match self.last_event {
@@ -119,7 +118,7 @@ impl SqlTables<'_> {
             params![operation, body, sequence],
         )?;
         self.last_event = Some(sequence);
-        Ok(sequence)
+        Ok(())
     }
 
     /// Up to `limit` events of an operation that are numbered above `after`, in order.

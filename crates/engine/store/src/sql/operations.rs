@@ -94,17 +94,6 @@ impl SqlTables<'_> {
         self.all(&sql, params, lease)
     }
 
-    /// Puts an operation among those of its project.
-    fn list_operation(&mut self, record: &OperationRecord) -> StoreResult<()> {
-        let id = record.id.as_str();
-        self.execute(
-            "INSERT INTO project_operations (project, number, operation) \
-             VALUES ($1, (SELECT number FROM operations WHERE id = $2), $2)",
-            params![record.project.as_str(), id],
-        )?;
-        Ok(())
-    }
-
     /// The operations after an id, by id, as far as they can be read.
     pub(super) fn operations_after(
         &mut self,
@@ -143,7 +132,11 @@ impl OperationTables for SqlTables<'_> {
                 params![stack.as_str(), id],
             )?;
         }
-        self.list_operation(record)?;
+        self.execute(
+            "INSERT INTO project_operations (project, number, operation) \
+             VALUES ($1, (SELECT number FROM operations WHERE id = $2), $2)",
+            params![record.project.as_str(), id],
+        )?;
         self.insert_plan(id, plan)
     }
 
@@ -325,10 +318,6 @@ impl OperationTables for SqlTables<'_> {
             |row| row.number(0),
         )?;
         Ok(next.unwrap_or_default())
-    }
-
-    fn append_entry(&mut self, entry: &JournalEntry) -> StoreResult<()> {
-        self.insert_entries(std::slice::from_ref(entry))
     }
 
     fn append_entries(&mut self, entries: &[JournalEntry]) -> StoreResult<()> {

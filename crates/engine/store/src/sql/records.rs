@@ -211,11 +211,6 @@ const DUMP: [(usize, &str); DUMPED.len()] = [
 ];
 
 impl SqlTables<'_> {
-    /// The number of the last event that this job has stored, if it has stored any.
-    pub(super) fn last_event(&self) -> Option<u64> {
-        self.last_event
-    }
-
     /// The number of the newest event of all.
     pub(super) fn newest_event(&mut self) -> StoreResult<u64> {
         let newest = self.one("SELECT COALESCE(MAX(sequence), 0) FROM events", &[], |row| row.number(0))?;
@@ -224,12 +219,8 @@ impl SqlTables<'_> {
 }
 
 impl RecordTables for SqlTables<'_> {
-    fn append_event(&mut self, event: &Event) -> StoreResult<u64> {
-        self.insert_events(std::slice::from_ref(event))
-    }
-
     fn append_events(&mut self, events: &[Event]) -> StoreResult<()> {
-        self.insert_events(events).map(drop)
+        self.insert_events(events)
     }
 
     fn events(&mut self, operation: &OperationId, after: u64, limit: usize) -> StoreResult<Vec<Event>> {

@@ -288,7 +288,7 @@ fn run_unit(
 fn run(connection: &mut impl Connection, job: WriteJob) -> (JobResult, Option<u64>) {
     let mut tables = SqlTables::new(connection);
     let ran = (job.run)(Ok(&mut tables));
-    (ran, tables.last_event())
+    (ran, tables.last_event)
 }
 
 /// Returns the job's callback if its changes are to be committed, and `end` has succeeded. Otherwise it notifies the
