@@ -5,7 +5,7 @@
 
 use crate::generation::{self, Checkpoints, Incomplete};
 use crate::sql::{
-    Connection, Control, Dialect, LONG_LOCK_MILLIS, Param, SqlRow, SqlStore, SqlTx, create_or_check,
+    Access, Connection, Control, Dialect, LONG_LOCK_MILLIS, Param, SqlRow, SqlStore, SqlTx, create_or_check,
 };
 use crate::{Clock, Obstacle, StoreError, SystemClock, Unavailable};
 use formwork_core_model::Timestamp;
@@ -67,9 +67,9 @@ impl SqliteStore {
     pub fn open(path: impl AsRef<Path>, options: &SqliteOptions) -> Result<Self, StoreError> {
         let path = path.as_ref();
         create_owner_only(path).map_err(|error| fault("opening the store", error))?;
-        let writer = SqliteConnection::open(path, Role::Writer, options)?;
+        let writer = SqliteConnection::open(path, Access::Write, options)?;
         let readers = (0..options.readers.max(1))
-            .map(|_| SqliteConnection::open(path, Role::Reader, options))
+            .map(|_| SqliteConnection::open(path, Access::Read, options))
             .collect::<StoreResult<_>>()?;
         Self::over(writer, readers, |writer| create_or_check(writer, DIALECT))
     }
@@ -85,12 +85,11 @@ impl SqliteStore {
 }
 
 /// One connection to a store in whichever format it has.
-pub(crate) fn connect_one(path: &Path, writes: bool) -> StoreResult<Box<dyn Connection>> {
-    if writes {
+pub(crate) fn connect_one(path: &Path, access: Access) -> StoreResult<Box<dyn Connection>> {
+    if access == Access::Write {
         create_owner_only(path).map_err(|error| fault("opening the store", error))?;
     }
-    let role = if writes { Role::Writer } else { Role::Reader };
-    Ok(Box::new(SqliteConnection::open(path, role, &SqliteOptions::default())?))
+    Ok(Box::new(SqliteConnection::open(path, access, &SqliteOptions::default())?))
 }
 
 /// Makes the file, so that nobody but its owner can ever read it. SQLite gives the log and its
@@ -113,15 +112,9 @@ fn fault(doing: &'static str, error: impl std::error::Error + Send + Sync + 'sta
     StoreError::Fault { doing, source: Box::new(error) }
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Role {
-    Writer,
-    Reader,
-}
-
 pub(crate) struct SqliteConnection {
     pub(crate) connection: rusqlite::Connection,
-    role: Role,
+    access: Access,
     clock: Arc<dyn Clock>,
     /// Whether a statement has failed since the last one that began or ended a transaction or a savepoint.
     spoiled: bool,
@@ -159,22 +152,22 @@ pub(crate) fn cache_statements(connection: &rusqlite::Connection) -> rusqlite::R
 
 impl SqliteConnection {
     /// Wraps an open connection, and leaves its checkpoints to SQLite.
-    pub(crate) fn new(connection: rusqlite::Connection, role: Role, clock: Arc<dyn Clock>) -> Self {
-        Self { connection, role, clock, spoiled: false, began: Instant::now(), checkpoints: None }
+    pub(crate) fn new(connection: rusqlite::Connection, access: Access, clock: Arc<dyn Clock>) -> Self {
+        Self { connection, access, clock, spoiled: false, began: Instant::now(), checkpoints: None }
     }
 
-    fn open(path: &Path, role: Role, options: &SqliteOptions) -> StoreResult<Self> {
-        let access = match role {
-            Role::Writer => OpenFlags::SQLITE_OPEN_READ_WRITE,
-            Role::Reader => OpenFlags::SQLITE_OPEN_READ_ONLY,
+    fn open(path: &Path, access: Access, options: &SqliteOptions) -> StoreResult<Self> {
+        let mode = match access {
+            Access::Write => OpenFlags::SQLITE_OPEN_READ_WRITE,
+            Access::Read => OpenFlags::SQLITE_OPEN_READ_ONLY,
         };
         let connect = || {
-            let flags = access | OpenFlags::SQLITE_OPEN_NO_MUTEX;
+            let flags = mode | OpenFlags::SQLITE_OPEN_NO_MUTEX;
             let connection = rusqlite::Connection::open_with_flags(path, flags)?;
             connection.busy_timeout(options.busy_timeout)?;
             cache_statements(&connection)?;
-            match role {
-                Role::Writer => {
+            match access {
+                Access::Write => {
                     connection.pragma_update(None, "journal_mode", "wal")?;
                     connection.pragma_update(None, "synchronous", "full")?;
                     // On macOS a plain fsync leaves the data in the drive's cache. Other systems ignore these two.
@@ -184,14 +177,14 @@ impl SqliteConnection {
                     // In KiB. With the usual 2 MB the beginning of a large operation writes its pages several times.
                     connection.pragma_update(None, "cache_size", -16_384)?;
                 }
-                Role::Reader => connection.pragma_update(None, "query_only", true)?,
+                Access::Read => connection.pragma_update(None, "query_only", true)?,
             }
-            let checkpoints = (role == Role::Writer).then(|| Checkpoints::take_over(&connection, path));
+            let checkpoints = (access == Access::Write).then(|| Checkpoints::take_over(&connection, path));
             Ok((connection, checkpoints.transpose()?))
         };
         let (connection, checkpoints) =
             connect().map_err(|error: rusqlite::Error| fault("opening the store", error))?;
-        let mut opened = Self::new(connection, role, options.clock.clone());
+        let mut opened = Self::new(connection, access, options.clock.clone());
         opened.checkpoints = checkpoints;
         Ok(opened)
     }
@@ -281,11 +274,11 @@ impl SqlTx for SqliteConnection {
 
 impl Connection for SqliteConnection {
     fn control(&mut self, control: Control) -> StoreResult<()> {
-        let (statement, doing) = match (control, self.role) {
-            (Control::Begin | Control::BeginDryRun, Role::Writer) => {
+        let (statement, doing) = match (control, self.access) {
+            (Control::Begin | Control::BeginDryRun, Access::Write) => {
                 ("BEGIN IMMEDIATE", "beginning a transaction")
             }
-            (Control::Begin | Control::BeginDryRun, Role::Reader) | (Control::BeginSnapshot, _) => {
+            (Control::Begin | Control::BeginDryRun, Access::Read) | (Control::BeginSnapshot, _) => {
                 ("BEGIN", "beginning a transaction")
             }
             (Control::Settle, _) => return Ok(()),
@@ -313,18 +306,9 @@ impl Connection for SqliteConnection {
         Ok(())
     }
 
-    fn is_distant(&self) -> bool {
-        false
-    }
-
     fn millis_locked(&self) -> Option<String> {
         let millis = self.began.elapsed().as_millis();
         (millis > LONG_LOCK_MILLIS).then(|| millis.to_string())
-    }
-
-    /// Does nothing: a connection to a file is never lost.
-    fn revive(&mut self) -> StoreResult<()> {
-        Ok(())
     }
 
     fn has_failed_statement(&self) -> bool {
@@ -347,7 +331,7 @@ mod tests {
     #[test]
     fn a_writer_asks_for_flushes_that_reach_the_medium() {
         let file = tempfile::NamedTempFile::new().unwrap();
-        let writer = SqliteConnection::open(file.path(), Role::Writer, &SqliteOptions::default()).unwrap();
+        let writer = SqliteConnection::open(file.path(), Access::Write, &SqliteOptions::default()).unwrap();
         let setting =
             |name| writer.connection.pragma_query_value(None, name, |row| row.get::<_, i64>(0)).unwrap();
         assert_eq!(["synchronous", "fullfsync", "checkpoint_fullfsync"].map(setting), [2, 1, 1]);

@@ -9,8 +9,8 @@ use super::snapshot::{self, Snapshot};
 use super::turn::{Turn, Writer};
 use super::{BucketOptions, inputs};
 use crate::StoreError;
-use crate::sql::{Connection, Control, Param, SqlRow, SqlTx};
-use crate::sqlite::{Role, SqliteConnection};
+use crate::sql::{Access, Connection, Control, Param, SqlRow, SqlTx};
+use crate::sqlite::SqliteConnection;
 use formwork_core_model::{InstanceKey, Timestamp};
 use formwork_store_core::backend::StoreResult;
 use parking_lot::Mutex;
@@ -50,7 +50,7 @@ impl Shared {
 
 pub(super) struct BucketConnection {
     sqlite: SqliteConnection,
-    role: Role,
+    access: Access,
     shared: Arc<Shared>,
     writer: Writer,
     tracker: Tracker,
@@ -66,10 +66,10 @@ pub(super) struct BucketConnection {
 }
 
 impl BucketConnection {
-    pub(super) fn new(copy: rusqlite::Connection, role: Role, shared: Arc<Shared>) -> Self {
+    pub(super) fn new(copy: rusqlite::Connection, access: Access, shared: Arc<Shared>) -> Self {
         Self {
-            sqlite: SqliteConnection::new(copy, role, shared.service.clock.clone()),
-            role,
+            sqlite: SqliteConnection::new(copy, access, shared.service.clock.clone()),
+            access,
             writer: Writer::new(shared.options.max_silence),
             shared,
             tracker: Tracker::default(),
@@ -119,7 +119,7 @@ impl BucketConnection {
     fn roll_back(&mut self) -> StoreResult<()> {
         let rolled_back = self.sqlite.control(Control::RollBack);
         self.new_key = None;
-        if self.role == Role::Writer {
+        if self.access == Access::Write {
             let mut log = self.shared.log.lock();
             log.is_writing = false;
             if let Some(_turn) = self.turn.take() {
@@ -231,7 +231,7 @@ impl Connection for BucketConnection {
     fn control(&mut self, control: Control) -> StoreResult<()> {
         self.has_failed_upload &= control == Control::Settle;
         let done = match control {
-            Control::Begin if self.role == Role::Writer => self
+            Control::Begin if self.access == Access::Write => self
                 .take_turn()
                 .map_err(|error| self.shared.fault(error))
                 .and_then(|()| self.sqlite.control(control)),
@@ -252,17 +252,8 @@ impl Connection for BucketConnection {
         done.inspect_err(|_| drop(self.roll_back()))
     }
 
-    fn is_distant(&self) -> bool {
-        false
-    }
-
     fn millis_locked(&self) -> Option<String> {
         self.sqlite.millis_locked()
-    }
-
-    /// Does nothing: each request connects by itself.
-    fn revive(&mut self) -> StoreResult<()> {
-        Ok(())
     }
 
     fn has_failed_statement(&self) -> bool {

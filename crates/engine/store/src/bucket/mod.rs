@@ -19,8 +19,8 @@ mod snapshot;
 mod transport;
 mod turn;
 
-use crate::sql::{Connection, SqlStore, create_or_check};
-use crate::sqlite::{DIALECT, Role};
+use crate::sql::{Access, Connection, SqlStore, create_or_check};
+use crate::sqlite::DIALECT;
 use connection::{BucketConnection, Shared};
 use error::BucketResult;
 use formwork_config::{BucketUrl, Environment};
@@ -142,9 +142,8 @@ impl Bucket {
     }
 
     /// One connection to the store in whichever format it has.
-    pub(crate) fn connect_one(self, writes: bool) -> Box<dyn Connection> {
-        let role = if writes { Role::Writer } else { Role::Reader };
-        Box::new(BucketConnection::new(self.writing, role, self.shared))
+    pub(crate) fn connect_one(self, access: Access) -> Box<dyn Connection> {
+        Box::new(BucketConnection::new(self.writing, access, self.shared))
     }
 }
 
@@ -155,8 +154,8 @@ impl BucketStore {
     /// As [`SqliteStore::open`](crate::SqliteStore::open).
     pub fn open(bucket: Bucket) -> StoreResult<Self> {
         let Bucket { shared, writing, reading } = bucket;
-        let readers = reading.map(|copy| BucketConnection::new(copy, Role::Reader, shared.clone()));
-        let writer = BucketConnection::new(writing, Role::Writer, shared);
+        let readers = reading.map(|copy| BucketConnection::new(copy, Access::Read, shared.clone()));
+        let writer = BucketConnection::new(writing, Access::Write, shared);
         Self::over(writer, readers.into(), |writer| create_or_check(writer, DIALECT))
     }
 }

@@ -4,7 +4,7 @@
 
 use super::fault;
 use super::session::{Answer, Request, Session, SessionError, Value};
-use crate::sql::{Connection, Control, Param, SqlRow, SqlTx};
+use crate::sql::{Access, Connection, Control, Param, SqlRow, SqlTx};
 use crate::{StoreError, Unavailable};
 use formwork_core_model::Timestamp;
 use formwork_libpq::Settings;
@@ -61,15 +61,9 @@ const REST: Duration = Duration::from_millis(200);
 /// How many bytes of writes may wait in the queue.
 const MOST_QUEUED: usize = 8 << 20;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Role {
-    Writer,
-    Reader,
-}
-
 pub(super) struct PostgresConnection {
     settings: Arc<Settings>,
-    role: Role,
+    access: Access,
     session: Option<Session>,
     /// When connecting last failed, and why.
     refused: Option<(Instant, Arc<SessionError>)>,
@@ -102,10 +96,10 @@ impl Transaction {
 }
 
 impl PostgresConnection {
-    pub(super) fn open(settings: &Arc<Settings>, role: Role) -> StoreResult<Self> {
+    pub(super) fn open(settings: &Arc<Settings>, access: Access) -> StoreResult<Self> {
         let session = Session::open(settings).map_err(|error| fault("connecting to the database", error))?;
         let transaction = Transaction::default();
-        Ok(Self { settings: settings.clone(), role, session: Some(session), refused: None, transaction })
+        Ok(Self { settings: settings.clone(), access, session: Some(session), refused: None, transaction })
     }
 
     /// Sends the queue and waits for its answers, unless the transaction has failed.
@@ -182,7 +176,7 @@ impl SqlTx for PostgresConnection {
     }
 
     fn lease_expiry(&self) -> &'static str {
-        if self.role == Role::Reader { EXTENDED_EXPIRY } else { "expires_at" }
+        if self.access == Access::Read { EXTENDED_EXPIRY } else { "expires_at" }
     }
 
     fn rehearse(&mut self, steps: &mut dyn FnMut(&mut dyn SqlTx)) {
@@ -214,7 +208,7 @@ impl Connection for PostgresConnection {
     /// Runs the statement that ends a transaction or a savepoint. One that begins them only joins the queue.
     fn control(&mut self, control: Control) -> StoreResult<()> {
         let (statement, doing) = match control {
-            Control::Begin | Control::BeginDryRun if self.role == Role::Writer => (WRITE, None),
+            Control::Begin | Control::BeginDryRun if self.access == Access::Write => (WRITE, None),
             Control::Begin | Control::BeginDryRun => (READ, None),
             Control::BeginSnapshot => (SNAPSHOT, None),
             Control::Savepoint => ("SAVEPOINT unit", None),

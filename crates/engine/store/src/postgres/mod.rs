@@ -8,8 +8,8 @@ mod connection;
 mod session;
 
 use crate::StoreError;
-use crate::sql::{Connection, Control, Dialect, SqlStore, SqlTx as _, create_or_check};
-use connection::{PostgresConnection, Role};
+use crate::sql::{Access, Connection, Control, Dialect, SqlStore, SqlTx as _, create_or_check};
+use connection::PostgresConnection;
 use formwork_libpq::{ClientDefaults, Settings};
 use formwork_store_core::backend::StoreResult;
 use std::error::Error;
@@ -91,10 +91,9 @@ fn settings_of(url: &str) -> StoreResult<Arc<Settings>> {
 }
 
 /// One connection to a store in whichever format it has. It must be made and dropped outside an async runtime.
-pub(crate) fn connect_one(url: &str, writes: bool) -> StoreResult<Box<dyn Connection>> {
-    let role = if writes { Role::Writer } else { Role::Reader };
-    let mut connection = PostgresConnection::open(&settings_of(url)?, role)?;
-    if writes {
+pub(crate) fn connect_one(url: &str, access: Access) -> StoreResult<Box<dyn Connection>> {
+    let mut connection = PostgresConnection::open(&settings_of(url)?, access)?;
+    if access == Access::Write {
         connection.control(Control::Begin)?;
         ensure_schema(&mut connection)?;
         connection.control(Control::Commit)?;
@@ -105,9 +104,9 @@ pub(crate) fn connect_one(url: &str, writes: bool) -> StoreResult<Box<dyn Connec
 /// Opens all connections at the same time, and creates or checks the schema.
 fn connect(settings: &Arc<Settings>, readers: usize) -> StoreResult<PostgresStore> {
     let (writer, reading) = thread::scope(|scope| {
-        let open_reader = |_| scope.spawn(|| PostgresConnection::open(settings, Role::Reader));
+        let open_reader = |_| scope.spawn(|| PostgresConnection::open(settings, Access::Read));
         let opening: Vec<_> = (0..readers).map(open_reader).collect();
-        let writer = PostgresConnection::open(settings, Role::Writer);
+        let writer = PostgresConnection::open(settings, Access::Write);
         let reading =
             opening.into_iter().map(|open| open.join().unwrap_or_else(|panic| resume_unwind(panic)));
         (writer, reading.collect::<StoreResult<_>>())

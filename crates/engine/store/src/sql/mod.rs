@@ -19,7 +19,7 @@ mod worker;
 pub use store::SqlStore;
 
 pub(crate) use schema::{Dialect, create_or_check};
-pub(crate) use worker::{Connection, Control, LONG_LOCK_MILLIS};
+pub(crate) use worker::{Access, Connection, Control, LONG_LOCK_MILLIS};
 
 use crate::{InstanceRecord, StoreError};
 use encryption::Cipher;

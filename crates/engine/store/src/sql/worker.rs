@@ -52,18 +52,31 @@ pub(crate) enum Control {
     RollBackTo,
 }
 
+/// Whether a connection is opened to change its database.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Access {
+    /// Read one snapshot, while others write.
+    Read,
+    /// Take turns with other writers.
+    Write,
+}
+
 /// A connection to a database, owned by one thread.
 pub(crate) trait Connection: SqlTx + Send + 'static {
     fn control(&mut self, control: Control) -> StoreResult<()>;
 
     /// Whether each answer costs a round trip, so that waiting reads are best run together.
-    fn is_distant(&self) -> bool;
+    fn is_distant(&self) -> bool {
+        false
+    }
 
     /// An SQL expression for the time that this transaction has held the lock; `None` if that is known to be short.
     fn millis_locked(&self) -> Option<String>;
 
-    /// Connects again if the connection was lost; there is no transaction then.
-    fn revive(&mut self) -> StoreResult<()>;
+    /// Connects again if the connection was lost; there is no transaction then. One to a file is never lost.
+    fn revive(&mut self) -> StoreResult<()> {
+        Ok(())
+    }
 
     /// Whether a statement failed since the last savepoint: such a unit must not be kept, even if
     /// its job thinks it went well.

@@ -16,6 +16,7 @@ mod revocations;
 mod rotate;
 mod sweep;
 
+pub use super::worker::Access;
 pub use backup::Restored;
 pub use file::{BackupHeader, BackupSummary, read_header, verify};
 pub use lineage::Loss;
@@ -78,15 +79,6 @@ pub enum AdminError {
     BlobsKept(&'static str),
 }
 
-/// Whether a [`Ledger`] is opened to be changed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Access {
-    /// Read one snapshot, while others write.
-    Read,
-    /// Take turns with other writers.
-    Write,
-}
-
 /// One connection to a ledger in whichever format it has. Opening it migrates nothing.
 pub struct Ledger {
     connection: Box<dyn Connection>,
@@ -110,12 +102,12 @@ impl Ledger {
         if access == Access::Read && !path.exists() {
             return Err(AdminError::NoLedger);
         }
-        Ok(Self::over_sqlite(crate::sqlite::connect_one(path, access == Access::Write)?))
+        Ok(Self::over_sqlite(crate::sqlite::connect_one(path, access)?))
     }
 
     /// The ledger in a bucket.
     pub fn bucket(bucket: crate::Bucket, access: Access) -> Self {
-        Self::over_sqlite(bucket.connect_one(access == Access::Write))
+        Self::over_sqlite(bucket.connect_one(access))
     }
 
     fn over_sqlite(connection: Box<dyn Connection>) -> Self {
@@ -129,7 +121,7 @@ impl Ledger {
     /// The database cannot be reached.
     pub fn postgres(url: &str, access: Access) -> Result<Self, AdminError> {
         Ok(Self {
-            connection: crate::postgres::connect_one(url, access == Access::Write)?,
+            connection: crate::postgres::connect_one(url, access)?,
             dialect: crate::postgres::DIALECT,
             has_meta: "SELECT COUNT(*) WHERE pg_catalog.to_regclass('meta') IS NOT NULL",
         })
