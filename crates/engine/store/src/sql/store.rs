@@ -1,7 +1,7 @@
 //! A store over a SQL database: hands jobs to the threads that own its connections.
 
 use super::schema::is_current;
-use super::worker::{Connection, JobError, JobResult, ReadPass, Readers, WriteJob, Writer};
+use super::worker::{Connection, JobError, JobResult, ReadJob, ReadPass, Workers, WriteJob};
 use super::{Cipher, Control, SqlTables};
 use crate::{InstanceRecord, StoreError};
 use formwork_core_model::InstanceKey;
@@ -16,7 +16,7 @@ use tokio::sync::{oneshot, watch};
 ///
 /// Dropping it waits until what was handed to it is done.
 pub struct SqlStore<Database> {
-    writer: Writer,
+    writer: Workers<WriteJob>,
     reader: Arc<SqlReader>,
     signal: watch::Sender<u64>,
     database: PhantomData<fn() -> Database>,
@@ -30,7 +30,7 @@ impl<Database> fmt::Debug for SqlStore<Database> {
 
 /// The reading side of a store in a SQL database.
 pub struct SqlReader {
-    readers: Readers,
+    readers: Workers<ReadJob>,
     /// The instance key that this process uses.
     key: OnceLock<InstanceKey>,
 }
@@ -55,11 +55,9 @@ impl<Database> SqlStore<Database> {
         let newest = SqlTables::new(&mut writer).newest_event()?;
         writer.control(Control::RollBack)?;
         let signal = watch::Sender::new(newest);
-        let writer = Writer::start(writer, signal.clone()).map_err(no_thread)?;
-        let reader = Arc::new(SqlReader {
-            readers: Readers::start(reading).map_err(no_thread)?,
-            key: OnceLock::new(),
-        });
+        let writer = Workers::writing(writer, signal.clone()).map_err(no_thread)?;
+        let readers = Workers::reading(reading).map_err(no_thread)?;
+        let reader = Arc::new(SqlReader { readers, key: OnceLock::new() });
         Ok(Self { writer, reader, signal, database: PhantomData })
     }
 }

@@ -109,7 +109,7 @@ impl JobError {
 /// whether they are durable.
 pub(super) struct JobResult {
     pub(super) keep: bool,
-    pub(super) notify: Box<dyn FnOnce(Result<(), JobError>) + Send>,
+    pub(super) notify: Notify,
 }
 
 /// A job of the writer.
@@ -131,41 +131,52 @@ pub(super) enum ReadPass<'a, 'tx> {
     Real(Result<&'a mut SqlTables<'tx>, JobError>),
 }
 
-/// The thread that writes. Ends when it is dropped, after what it was given is done.
-pub(super) struct Writer {
-    jobs: Option<mpsc::Sender<WriteJob>>,
-    thread: Option<JoinHandle<()>>,
+/// The threads that run the jobs of one queue. They end when it is dropped, after what they were given is done.
+pub(super) struct Workers<Job> {
+    jobs: Option<mpsc::Sender<Job>>,
+    threads: Vec<JoinHandle<()>>,
 }
 
-impl Writer {
-    pub(super) fn start(connection: impl Connection, signal: watch::Sender<u64>) -> std::io::Result<Self> {
+impl Workers<WriteJob> {
+    /// Starts the one thread that writes.
+    pub(super) fn writing(connection: impl Connection, signal: watch::Sender<u64>) -> std::io::Result<Self> {
         let (jobs, queue) = mpsc::channel(QUEUE_CAPACITY);
-        let thread = thread::Builder::new()
-            .name("store-writer".to_owned())
-            .spawn(move || write_groups(connection, queue, &signal))?;
-        Ok(Self { jobs: Some(jobs), thread: Some(thread) })
+        let thread = thread::Builder::new().name("store-writer".to_owned());
+        let thread = thread.spawn(move || write_groups(connection, queue, &signal))?;
+        Ok(Self { jobs: Some(jobs), threads: vec![thread] })
     }
+}
 
-    pub(super) async fn send(&self, job: WriteJob) -> Result<(), JobError> {
+impl Workers<ReadJob> {
+    /// Starts a thread for each connection.
+    pub(super) fn reading<C: Connection>(connections: Vec<C>) -> std::io::Result<Self> {
+        let (jobs, queue) = mpsc::channel(QUEUE_CAPACITY);
+        let queue = Arc::new(Mutex::new(queue));
+        let start = |connection| {
+            let queue = queue.clone();
+            let thread = thread::Builder::new().name("store-reader".to_owned());
+            thread.spawn(move || read_all(connection, &queue))
+        };
+        let threads = connections.into_iter().map(start).collect::<std::io::Result<_>>()?;
+        Ok(Self { jobs: Some(jobs), threads })
+    }
+}
+
+impl<Job> Workers<Job> {
+    pub(super) async fn send(&self, job: Job) -> Result<(), JobError> {
         let jobs = self.jobs.as_ref().ok_or(JobError::Closed)?;
         jobs.send(job).await.map_err(|_| JobError::Closed)
     }
 }
 
-impl Drop for Writer {
+impl<Job> Drop for Workers<Job> {
     fn drop(&mut self) {
         self.jobs = None;
-        join(self.thread.take());
-    }
-}
-
-/// Waits for a thread, unless it is the one that waits: a job may hold the last handle of a store.
-fn join(thread: Option<JoinHandle<()>>) {
-    if let Some(thread) = thread
-        && thread.thread().id() != thread::current().id()
-    {
-        // A panic in it has been reported where it happened.
-        drop(thread.join());
+        // A job may hold the last handle of a store, and its thread cannot wait for itself.
+        for thread in self.threads.drain(..).filter(|thread| thread.thread().id() != thread::current().id()) {
+            // A panic in it has been reported where it happened.
+            drop(thread.join());
+        }
     }
 }
 
@@ -319,38 +330,6 @@ fn kept(connection: &mut impl Connection, ran: JobResult, end: Option<Control>) 
         return Some(notify);
     }
     None
-}
-
-/// Threads that read. End when dropped.
-pub(super) struct Readers {
-    jobs: Option<mpsc::Sender<ReadJob>>,
-    threads: Vec<JoinHandle<()>>,
-}
-
-impl Readers {
-    pub(super) fn start<C: Connection>(connections: Vec<C>) -> std::io::Result<Self> {
-        let (jobs, queue) = mpsc::channel(QUEUE_CAPACITY);
-        let queue = Arc::new(Mutex::new(queue));
-        let start = |connection| {
-            let queue = queue.clone();
-            let thread = thread::Builder::new().name("store-reader".to_owned());
-            thread.spawn(move || read_all(connection, &queue))
-        };
-        let threads = connections.into_iter().map(start).collect::<std::io::Result<_>>()?;
-        Ok(Self { jobs: Some(jobs), threads })
-    }
-
-    pub(super) async fn send(&self, job: ReadJob) -> Result<(), JobError> {
-        let jobs = self.jobs.as_ref().ok_or(JobError::Closed)?;
-        jobs.send(job).await.map_err(|_| JobError::Closed)
-    }
-}
-
-impl Drop for Readers {
-    fn drop(&mut self) {
-        self.jobs = None;
-        self.threads.drain(..).for_each(|thread| join(Some(thread)));
-    }
 }
 
 /// A reader's loop, until the queue is closed.
