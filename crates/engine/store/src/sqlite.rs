@@ -6,6 +6,7 @@
 use crate::generation::{self, Checkpoints, Incomplete};
 use crate::sql::{
     Access, Connection, Control, Dialect, LONG_LOCK_MILLIS, Param, SqlRow, SqlStore, SqlTx, create_or_check,
+    fault,
 };
 use crate::{Clock, Obstacle, StoreError, SystemClock, Unavailable};
 use formwork_core_model::Timestamp;
@@ -106,10 +107,6 @@ fn create_owner_only(path: &Path) -> std::io::Result<()> {
 #[cfg(not(unix))]
 fn create_owner_only(path: &Path) -> std::io::Result<()> {
     std::fs::OpenOptions::new().write(true).create(true).truncate(false).open(path).map(drop)
-}
-
-fn fault(doing: &'static str, error: impl std::error::Error + Send + Sync + 'static) -> StoreError {
-    StoreError::Fault { doing, source: Box::new(error) }
 }
 
 pub(crate) struct SqliteConnection {

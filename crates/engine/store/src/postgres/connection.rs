@@ -2,9 +2,8 @@
 //!
 //! Statements wait in a queue until one of their answers is needed, and then travel together.
 
-use super::fault;
 use super::session::{Answer, Request, Session, SessionError, Value};
-use crate::sql::{Access, Connection, Control, Param, SqlRow, SqlTx};
+use crate::sql::{Access, Connection, Control, Param, SqlRow, SqlTx, fault};
 use crate::{StoreError, Unavailable};
 use formwork_core_model::Timestamp;
 use formwork_libpq::Settings;

@@ -8,11 +8,10 @@ mod connection;
 mod session;
 
 use crate::StoreError;
-use crate::sql::{Access, Connection, Control, Dialect, SqlStore, SqlTx as _, create_or_check};
+use crate::sql::{Access, Connection, Control, Dialect, SqlStore, SqlTx as _, create_or_check, fault};
 use connection::PostgresConnection;
 use formwork_libpq::{ClientDefaults, Settings};
 use formwork_store_core::backend::StoreResult;
-use std::error::Error;
 use std::panic::resume_unwind;
 use std::sync::Arc;
 use std::thread;
@@ -131,8 +130,4 @@ fn ensure_schema(writer: &mut PostgresConnection) -> StoreResult<()> {
         (Some(_), _) => Err(fault("opening its schema", NoSchema::Foreign)),
         (None, _) => Err(fault("creating its schema", NoSchema::Missing)),
     }
-}
-
-fn fault(doing: &'static str, error: impl Error + Send + Sync + 'static) -> StoreError {
-    StoreError::Fault { doing, source: Box::new(error) }
 }

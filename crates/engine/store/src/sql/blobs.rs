@@ -7,7 +7,7 @@
 //! Elsewhere they are in the header, and `!` stands for them.
 
 use super::relative::{absolute, chunks, relative, tokens};
-use super::{Cipher, SqlTables, decode, params};
+use super::{Cipher, SqlTables, decode, params, unreadable};
 use crate::StoreError;
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use flate2::Compression;
@@ -210,7 +210,6 @@ impl SqlTables<'_> {
         record: &(impl Serialize + ?Sized),
         sharing: Sharing<'_>,
     ) -> StoreResult<String> {
-        let unreadable = |reason: String| StoreError::Unreadable { record: format!("{kind} {id}"), reason };
         let out = RefCell::new(Vec::with_capacity(512));
         let mut header = Header::default();
         // The serialiser passes on only I/O errors, so an error of the store is kept here.
@@ -224,8 +223,8 @@ impl SqlTables<'_> {
         };
         let extractor = Extractor::new(&out, has_key, replace);
         let written = record.serialize(&mut serde_json::Serializer::with_formatter(Output(&out), extractor));
-        written.map_err(|error| fault.unwrap_or_else(|| unreadable(error.to_string())))?;
-        let mut text = String::from_utf8(out.into_inner()).map_err(|error| unreadable(error.to_string()))?;
+        written.map_err(|error| fault.unwrap_or_else(|| unreadable(kind, id, &error)))?;
+        let mut text = String::from_utf8(out.into_inner()).map_err(|error| unreadable(kind, id, &error))?;
         match sharing {
             Sharing::Whole(operation) => {
                 header.name = serde_json::Value::from(operation).to_string();
@@ -245,7 +244,7 @@ impl SqlTables<'_> {
             _ if header.values.is_empty() && header.private.is_empty() => return Ok(text),
             _ => {}
         }
-        let header = serde_json::to_string(&header).map_err(|error| unreadable(error.to_string()))?;
+        let header = serde_json::to_string(&header).map_err(|error| unreadable(kind, id, &error))?;
         Ok(format!("#{header}\n{text}"))
     }
 
@@ -306,10 +305,7 @@ impl SqlTables<'_> {
         body: &str,
         longest: usize,
     ) -> StoreResult<String> {
-        let damaged = || StoreError::Unreadable {
-            record: format!("{kind} {id}"),
-            reason: "a blob that it refers to is missing or damaged".to_owned(),
-        };
+        let damaged = || unreadable(kind, id, "a blob that it refers to is missing or damaged");
         let (header, text) = split(body).ok_or_else(damaged)?;
         let mut text = text.to_owned();
         self.expect_blobs(std::iter::once(body), longest);

@@ -3,8 +3,8 @@
 //! Nothing above the store sees this. Tables without the instance key, such as those of a backup or a restore, pass an
 //! encrypted part on as it is.
 
-use super::{decode, encode};
-use crate::{ENCRYPTED_MEMBERS, StoreError, StoredObject};
+use super::{decode, encode, unreadable};
+use crate::{ENCRYPTED_MEMBERS, StoredObject};
 use formwork_core_model::{InstanceKey, Json, Sealed};
 use formwork_store_core::backend::StoreResult;
 use serde::{Serialize, de::DeserializeOwned};
@@ -45,10 +45,9 @@ impl Cipher {
         if !text.starts_with(SEALED) {
             return Ok(text.into());
         }
-        let unreadable = |reason: String| StoreError::Unreadable { record: format!("{kind} {id}"), reason };
-        let key = self.0.as_ref().ok_or_else(|| unreadable("it needs the instance key".to_owned()))?;
+        let key = self.0.as_ref().ok_or_else(|| unreadable(kind, id, "it needs the instance key"))?;
         let opened = Sealed::parse(text).and_then(|sealed| key.open(PLACE, &sealed));
-        let opened = opened.map_err(|error| unreadable(error.to_string()))?;
+        let opened = opened.map_err(|error| unreadable(kind, id, &error))?;
         Ok(String::from_utf8_lossy(opened.expose()).into_owned().into())
     }
 

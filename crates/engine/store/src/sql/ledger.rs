@@ -3,7 +3,7 @@
 //! The trait [`RowTables`] documents each query.
 
 use super::blobs::{Sharing, is_packed};
-use super::{SqlRow, SqlTables, decode, encode, params, unseal};
+use super::{SqlRow, SqlTables, decode, encode, params, slot};
 use crate::{OwnedObject, Referrer, TypeAtTarget};
 use formwork_core_model::{OperationId, Row, RowId, Sealed, SlotId, StackId};
 use formwork_store_core::backend::{RowHead, RowPlacement, RowTables, StoreResult, is_going};
@@ -248,23 +248,20 @@ impl RowTables for SqlTables<'_> {
         self.all(
             "SELECT slot, sealed FROM row_slots WHERE row_id = $1 ORDER BY slot",
             params![row.as_str()],
-            |found| {
-                let id = found.text(0)?;
-                Ok((id.into(), unseal("slot", id, found.text(1)?)?))
-            },
+            slot,
         )
     }
 
-    fn put_row_slot(&mut self, row: &RowId, slot: &SlotId, sealed: Option<&Sealed>) -> StoreResult<()> {
+    fn put_row_slot(&mut self, row: &RowId, id: &SlotId, sealed: Option<&Sealed>) -> StoreResult<()> {
         match sealed {
             Some(sealed) => self.execute(
                 "INSERT INTO row_slots (row_id, slot, sealed) VALUES ($1, $2, $3) \
                  ON CONFLICT (row_id, slot) DO UPDATE SET sealed = excluded.sealed",
-                params![row.as_str(), slot.as_str(), sealed.as_str()],
+                params![row.as_str(), id.as_str(), sealed.as_str()],
             ),
             None => self.execute(
                 "DELETE FROM row_slots WHERE row_id = $1 AND slot = $2",
-                params![row.as_str(), slot.as_str()],
+                params![row.as_str(), id.as_str()],
             ),
         }
     }

@@ -23,7 +23,7 @@ pub(crate) use worker::{Access, Connection, Control, LONG_LOCK_MILLIS};
 
 use crate::{InstanceRecord, StoreError};
 use encryption::Cipher;
-use formwork_core_model::{InstanceKey, Timestamp, Unreadable, is_storable, read_stored};
+use formwork_core_model::{InstanceKey, Sealed, SlotId, Timestamp, Unreadable, is_storable, read_stored};
 use formwork_store_core::Record as _;
 use formwork_store_core::backend::{ObjectTables as _, StoreResult};
 use serde::{Serialize, de::DeserializeOwned};
@@ -236,24 +236,35 @@ impl<'a> SqlTables<'a> {
 
 /// A record as compact JSON. What can't be read again must not be written (INV-18).
 fn encode(kind: &str, id: &str, record: &impl Serialize) -> StoreResult<String> {
-    let unreadable = |reason: String| StoreError::Unreadable { record: format!("{kind} {id}"), reason };
-    let text = serde_json::to_string(record).map_err(|error| unreadable(error.to_string()))?;
+    let text = serde_json::to_string(record).map_err(|error| unreadable(kind, id, &error))?;
     if !is_storable(&text) {
-        return Err(unreadable(Unreadable::TooDeep.to_string()));
+        return Err(unreadable(kind, id, &Unreadable::TooDeep));
     }
     Ok(text)
 }
 
 /// A record from its JSON. A damaged one affects nothing but itself.
 fn decode<T: DeserializeOwned>(kind: &str, id: &str, text: &str) -> StoreResult<T> {
-    read_stored(text)
-        .map_err(|error| StoreError::Unreadable { record: format!("{kind} {id}"), reason: error.to_string() })
+    read_stored(text).map_err(|error| unreadable(kind, id, &error))
 }
 
-/// Parses the text of an encrypted value. It does not decrypt it.
-fn unseal(kind: &str, id: &str, text: &str) -> StoreResult<formwork_core_model::Sealed> {
-    formwork_core_model::Sealed::parse(text)
-        .map_err(|error| StoreError::Unreadable { record: format!("{kind} {id}"), reason: error.to_string() })
+/// Reads a slot's id and its encrypted value, without decrypting that.
+fn slot(row: &dyn SqlRow) -> StoreResult<(SlotId, Sealed)> {
+    let id = row.text(0)?;
+    Ok((id.into(), Sealed::parse(row.text(1)?).map_err(|error| unreadable("slot", id, &error))?))
+}
+
+/// The error for a record that cannot be read, or could not be read again.
+fn unreadable(kind: &str, id: &str, reason: &(impl ToString + ?Sized)) -> StoreError {
+    StoreError::Unreadable { record: format!("{kind} {id}"), reason: reason.to_string() }
+}
+
+/// A failure of the store. `doing` completes "the store failed while …".
+pub(crate) fn fault(
+    doing: &'static str,
+    error: impl std::error::Error + Send + Sync + 'static,
+) -> StoreError {
+    StoreError::Fault { doing, source: Box::new(error) }
 }
 
 #[cfg(test)]

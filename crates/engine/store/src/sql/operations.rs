@@ -4,7 +4,7 @@
 //! [`LeaseTables`] and [`OperationTables`] document each query.
 
 use super::blobs::Sharing;
-use super::{Param, SqlRow, SqlTables, decode, encode, params, unseal};
+use super::{Param, SqlRow, SqlTables, decode, encode, params, slot};
 use crate::{FoundEntry, HistoryEntry, HistoryKey, LeaseHolder, Page, SavedPlan};
 use formwork_core_model::{
     Fence, JournalEntry, Json, OperationId, OperationRecord, Plan, PlanHash, ProjectId, Sealed, SlotId,
@@ -106,11 +106,6 @@ impl SqlTables<'_> {
             |row| Ok((row.text(0)?.to_owned(), record(row))),
         )
     }
-}
-
-fn slot(row: &dyn SqlRow) -> StoreResult<(SlotId, Sealed)> {
-    let id = row.text(0)?;
-    Ok((id.into(), unseal("slot", id, row.text(1)?)?))
 }
 
 impl OperationTables for SqlTables<'_> {
@@ -336,10 +331,10 @@ impl OperationTables for SqlTables<'_> {
         )
     }
 
-    fn insert_slot(&mut self, operation: &OperationId, slot: &SlotId, sealed: &Sealed) -> StoreResult<()> {
+    fn insert_slot(&mut self, operation: &OperationId, id: &SlotId, sealed: &Sealed) -> StoreResult<()> {
         self.execute(
             "INSERT INTO slots (operation, slot, sealed) VALUES ($1, $2, $3)",
-            params![operation.as_str(), slot.as_str(), sealed.as_str()],
+            params![operation.as_str(), id.as_str(), sealed.as_str()],
         )?;
         Ok(())
     }

@@ -1,6 +1,6 @@
 //! The tables in SQL and their versions.
 
-use super::{SqlRow, SqlTables, SqlTx, params};
+use super::{SqlRow, SqlTables, SqlTx, params, unreadable};
 use crate::{HistoryEntry, HistoryKey, StoreError};
 use formwork_store_core::backend::{OperationTables as _, StoreResult};
 
@@ -245,16 +245,10 @@ fn list_operations(tx: &mut dyn SqlTx) -> StoreResult<()> {
 
 /// The store's format, if this program knows it; 0 for one that has no tables yet.
 pub(super) fn require_known_format(tx: &mut dyn SqlTx) -> StoreResult<u32> {
-    let mut found = Ok(0);
-    tx.query("SELECT value FROM meta WHERE key = 'format'", &[], &mut |row| {
-        let text = row.text(0)?;
-        found = text.parse::<u32>().map_err(|error| StoreError::Unreadable {
-            record: "meta format".to_owned(),
-            reason: error.to_string(),
-        });
-        Ok(())
-    })?;
-    match found? {
+    let sql = "SELECT value FROM meta WHERE key = 'format'";
+    let parse =
+        |row: &dyn SqlRow| row.text(0)?.parse::<u32>().map_err(|error| unreadable("meta", "format", &error));
+    match SqlTables::new(tx).one(sql, &[], parse)?.unwrap_or(0) {
         found if found > KNOWN_FORMAT => Err(StoreError::Newer { found, known: KNOWN_FORMAT }),
         found @ 1..OLDEST_FORMAT => Err(StoreError::Unreleased { found }),
         found => Ok(found),

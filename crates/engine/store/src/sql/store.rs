@@ -2,7 +2,7 @@
 
 use super::schema::is_current;
 use super::worker::{Connection, JobError, JobResult, ReadJob, ReadPass, Workers, WriteJob};
-use super::{Cipher, Control, SqlTables};
+use super::{Cipher, Control, SqlTables, fault};
 use crate::{InstanceRecord, StoreError};
 use formwork_core_model::InstanceKey;
 use formwork_store_core::backend::{Backend, ObjectTables as _, Snapshots, StoreResult, Tables, Write};
@@ -55,15 +55,12 @@ impl<Database> SqlStore<Database> {
         let newest = SqlTables::new(&mut writer).newest_event()?;
         writer.control(Control::RollBack)?;
         let signal = watch::Sender::new(newest);
+        let no_thread = |error: std::io::Error| fault("starting a thread", error);
         let writer = Workers::writing(writer, signal.clone()).map_err(no_thread)?;
         let readers = Workers::reading(reading).map_err(no_thread)?;
         let reader = Arc::new(SqlReader { readers, key: OnceLock::new() });
         Ok(Self { writer, reader, signal, database: PhantomData })
     }
-}
-
-fn no_thread(error: std::io::Error) -> StoreError {
-    StoreError::Fault { doing: "starting a thread", source: Box::new(error) }
 }
 
 impl<Database: 'static> Backend for SqlStore<Database> {

@@ -1,9 +1,8 @@
 //! The tables of a format, and how to read and fill any of them in bounded memory.
 
 use super::AdminError;
-use crate::StoreError;
 use crate::sql::schema::creation;
-use crate::sql::{Param, SqlRow, SqlTables};
+use crate::sql::{Param, SqlRow, SqlTables, fault};
 use formwork_core_model::Json;
 use formwork_store_core::backend::StoreResult;
 
@@ -54,10 +53,7 @@ pub(super) fn tables_of(format: u32) -> StoreResult<Vec<Table>> {
         }
         Ok(tables)
     };
-    find().map_err(|error: rusqlite::Error| StoreError::Fault {
-        doing: "listing its tables",
-        source: Box::new(error),
-    })
+    find().map_err(|error: rusqlite::Error| fault("listing its tables", error))
 }
 
 /// A value of a record as a parameter.
