@@ -376,7 +376,7 @@ impl SqlTables<'_> {
     fn insert_blob(&mut self, hash: &str, body: &str) -> StoreResult<u64> {
         let id = 1 + match self.last_blob {
             Some(last) => last,
-            None => self.one("SELECT MAX(id) FROM blobs", &[], |row| row.number(0))?.unwrap_or_default(),
+            None => self.number("SELECT MAX(id) FROM blobs", &[])?,
         };
         // The job remembers its blobs, so the rehearsed searches for the others stay valid.
         self.tx.execute("INSERT INTO blobs (id, hash, body) VALUES ($1, $2, $3)", params![id, hash, body])?;

@@ -15,7 +15,7 @@ use formwork_core_model::{
 use formwork_store_core::backend::{IndexTables, StoreResult};
 use std::collections::BTreeMap;
 
-/// The most values in one statement, and the most records that a migration holds at a time.
+/// The most values in one statement.
 const BATCH: usize = 500;
 
 /// Stands in a statement for the table `wanted`, whose column `value` has the values of one batch.
@@ -53,34 +53,29 @@ impl SqlTables<'_> {
              FROM found WHERE found.name IS NOT NULL) \
              SELECT name FROM found WHERE name IS NOT NULL ORDER BY name"
         );
-        self.all(&sql, &[], |row| Ok(row.text(0)?.into()))
+        self.texts(&sql, &[])
     }
 
     /// Fills the index of targets from the rows of a store that had none.
     pub(super) fn index_targets(&mut self) -> StoreResult<()> {
         let mut counts: BTreeMap<(String, TypeAtTarget), u64> = BTreeMap::new();
-        let mut last = String::new();
-        loop {
-            let rows = self.all(
-                "SELECT id, stack, body FROM rows WHERE id > $1 AND live = 1 ORDER BY id LIMIT $2",
-                params![&last, BATCH],
-                |found| Ok((found.text(0)?.to_owned(), found.text(1)?.to_owned(), found.text(2)?.to_owned())),
-            )?;
-            let Some((end, ..)) = rows.last() else { break };
-            last.clone_from(end);
-            for (id, stack, body) in rows {
-                let entries = match self.unpack::<Row>("row", &id, &body) {
-                    Ok(row) => TypeAtTarget::of_row(&row),
-                    Err(StoreError::Unreadable { .. }) => vec![TypeAtTarget::unknown()],
-                    Err(error) => return Err(error),
-                };
-                let column = encode("row", &id, &entries)?;
-                self.execute("UPDATE rows SET targets = $1 WHERE id = $2", params![&column, &id])?;
-                for at in entries {
-                    *counts.entry((stack.clone(), at)).or_default() += 1;
-                }
+        let sql = "SELECT id, stack, body FROM rows WHERE live = 1 AND id > $1";
+        let read =
+            |found: &dyn SqlRow| StoreResult::Ok((found.text(1)?.to_owned(), found.text(2)?.to_owned()));
+        self.for_each_by_id(sql, read, |tables, id, found| {
+            let (stack, body) = found?;
+            let entries = match tables.unpack::<Row>("row", id, &body) {
+                Ok(row) => TypeAtTarget::of_row(&row),
+                Err(StoreError::Unreadable { .. }) => vec![TypeAtTarget::unknown()],
+                Err(error) => return Err(error),
+            };
+            let column = encode("row", id, &entries)?;
+            tables.execute("UPDATE rows SET targets = $1 WHERE id = $2", params![&column, id])?;
+            for at in entries {
+                *counts.entry((stack.clone(), at)).or_default() += 1;
             }
-        }
+            Ok(())
+        })?;
         for ((stack, at), count) in counts {
             self.execute(
                 "INSERT INTO stack_targets (stack, target, type, resources) VALUES ($1, $2, $3, $4)",
@@ -94,25 +89,18 @@ impl SqlTables<'_> {
     /// used.
     pub(super) fn index_stacks(&mut self) -> StoreResult<()> {
         let cipher = self.cipher.clone();
-        let mut last = String::new();
-        loop {
-            let records = self.all(
-                &format!("SELECT {OBJECT} FROM objects WHERE type = $1 AND id > $2 ORDER BY id LIMIT $3"),
-                params![STACK_TYPE, &last, BATCH],
-                |found| Ok((found.text(0)?.to_owned(), object(&cipher, found))),
-            )?;
-            let Some((end, _)) = records.last() else { return Ok(()) };
-            last.clone_from(end);
-            for record in records.into_iter().filter_map(|(_, record)| record.ok()) {
-                for Link { field, to } in index_links(&record) {
-                    self.execute(
-                        "INSERT INTO object_links (from_id, field, to_id) VALUES ($1, $2, $3) \
-                         ON CONFLICT DO NOTHING",
-                        params![&record.id, &field, &to],
-                    )?;
-                }
+        let sql = format!("SELECT {OBJECT} FROM objects WHERE type = '{STACK_TYPE}' AND id > $1");
+        let read = |found: &dyn SqlRow| object(&cipher, found);
+        self.for_each_by_id(&sql, read, |tables, id, record| {
+            for Link { field, to } in record.iter().flat_map(index_links) {
+                tables.execute(
+                    "INSERT INTO object_links (from_id, field, to_id) VALUES ($1, $2, $3) \
+                     ON CONFLICT DO NOTHING",
+                    params![id, &field, &to],
+                )?;
             }
-        }
+            Ok(())
+        })
     }
 }
 

@@ -175,11 +175,7 @@ impl RowTables for SqlTables<'_> {
     }
 
     fn references(&mut self, from: &RowId) -> StoreResult<Vec<RowId>> {
-        self.all(
-            "SELECT to_row FROM row_refs WHERE from_row = $1 ORDER BY to_row",
-            params![from.as_str()],
-            |found| Ok(found.text(0)?.into()),
-        )
+        self.texts("SELECT to_row FROM row_refs WHERE from_row = $1 ORDER BY to_row", params![from.as_str()])
     }
 
     /// `(referrer, referred)` for each live row of another stack that refers to a row of this one.
@@ -237,11 +233,8 @@ impl RowTables for SqlTables<'_> {
 
     /// The rows that are indexed under a provider object.
     fn owners(&mut self, object: &OwnedObject) -> StoreResult<Vec<RowId>> {
-        self.all(
-            "SELECT row_id FROM row_objects WHERE native_id = $1 AND type = $2 ORDER BY row_id",
-            params![object.native_id.as_str(), object.type_name.as_str()],
-            |found| Ok(found.text(0)?.into()),
-        )
+        let sql = "SELECT row_id FROM row_objects WHERE native_id = $1 AND type = $2 ORDER BY row_id";
+        self.texts(sql, params![object.native_id.as_str(), object.type_name.as_str()])
     }
 
     fn row_slots(&mut self, row: &RowId) -> StoreResult<Vec<(SlotId, Sealed)>> {

@@ -228,9 +228,36 @@ impl<'a> SqlTables<'a> {
         self.all(sql, params, read).map(|found| found.into_iter().next())
     }
 
+    /// Runs a query for one number, which is 0 if the result has none.
+    fn number(&mut self, sql: &str, params: &[Param<'_>]) -> StoreResult<u64> {
+        Ok(self.one(sql, params, |row| row.number(0))?.unwrap_or_default())
+    }
+
     fn count(&mut self, sql: &str, params: &[Param<'_>]) -> StoreResult<usize> {
-        let count = self.one(sql, params, |row| row.number(0))?.unwrap_or_default();
-        Ok(usize::try_from(count).unwrap_or(usize::MAX))
+        Ok(usize::try_from(self.number(sql, params)?).unwrap_or(usize::MAX))
+    }
+
+    /// Runs a query that has one column of text.
+    fn texts<T: for<'t> From<&'t str>>(&mut self, sql: &str, params: &[Param<'_>]) -> StoreResult<Vec<T>> {
+        self.all(sql, params, |row| Ok(row.text(0)?.into()))
+    }
+
+    /// Passes each record of a query to `each`, with its id, and holds only one page at a time. The query selects the id
+    /// first, and its condition ends with `id > $1`.
+    fn for_each_by_id<T>(
+        &mut self,
+        query: &str,
+        read: impl Fn(&dyn SqlRow) -> T,
+        mut each: impl FnMut(&mut Self, &str, T) -> StoreResult<()>,
+    ) -> StoreResult<()> {
+        let sql = format!("{query} ORDER BY id LIMIT 500");
+        let mut last = String::new();
+        loop {
+            let page = self.all(&sql, params![&last], |row| Ok((row.text(0)?.to_owned(), read(row))))?;
+            let Some((end, _)) = page.last() else { return Ok(()) };
+            last.clone_from(end);
+            page.into_iter().try_for_each(|(id, record)| each(self, &id, record))?;
+        }
     }
 }
 

@@ -82,7 +82,7 @@ impl LeaseTables for SqlTables<'_> {
     }
 }
 
-fn record(row: &dyn SqlRow) -> StoreResult<OperationRecord> {
+pub(super) fn record(row: &dyn SqlRow) -> StoreResult<OperationRecord> {
     decode("operation", row.text(0)?, row.text(1)?)
 }
 
@@ -92,19 +92,6 @@ impl SqlTables<'_> {
         let sql =
             format!("SELECT stack, fence, operation, owner, since, {expiry} FROM leases WHERE {condition}");
         self.all(&sql, params, lease)
-    }
-
-    /// The operations after an id, by id, as far as they can be read.
-    pub(super) fn operations_after(
-        &mut self,
-        last: &str,
-        limit: usize,
-    ) -> StoreResult<Vec<(String, StoreResult<OperationRecord>)>> {
-        self.all(
-            "SELECT id, body FROM operations WHERE id > $1 ORDER BY id LIMIT $2",
-            params![last, limit],
-            |row| Ok((row.text(0)?.to_owned(), record(row))),
-        )
     }
 }
 
@@ -183,11 +170,10 @@ impl OperationTables for SqlTables<'_> {
 
     /// The operations that ended before `before` and still have a journal, earliest end first.
     fn compactable(&mut self, before: Timestamp, most: usize) -> StoreResult<Vec<OperationId>> {
-        self.all(
+        self.texts(
             "SELECT id FROM operations WHERE compacted = 0 AND finished_at < $1 \
              ORDER BY finished_at, id LIMIT $2",
             params![before, most],
-            |row| Ok(row.text(0)?.into()),
         )
     }
 
@@ -307,12 +293,8 @@ impl OperationTables for SqlTables<'_> {
     }
 
     fn next_sequence(&mut self, operation: &OperationId) -> StoreResult<u64> {
-        let next = self.one(
-            "SELECT COALESCE(MAX(sequence) + 1, 0) FROM journal WHERE operation = $1",
-            params![operation.as_str()],
-            |row| row.number(0),
-        )?;
-        Ok(next.unwrap_or_default())
+        let sql = "SELECT COALESCE(MAX(sequence) + 1, 0) FROM journal WHERE operation = $1";
+        self.number(sql, params![operation.as_str()])
     }
 
     fn append_entries(&mut self, entries: &[JournalEntry]) -> StoreResult<()> {

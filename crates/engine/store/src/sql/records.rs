@@ -106,9 +106,7 @@ impl ObjectTables for SqlTables<'_> {
         type_name: &str,
         key: &UniqueKey,
     ) -> StoreResult<Option<String>> {
-        self.one(KEY_OWNER, params![place(project), type_name, &key.key, &key.value], |row| {
-            Ok(row.text(0)?.to_owned())
-        })
+        Ok(self.texts(KEY_OWNER, params![place(project), type_name, &key.key, &key.value])?.pop())
     }
 
     fn find_object(
@@ -213,8 +211,7 @@ const DUMP: [(usize, &str); DUMPED.len()] = [
 impl SqlTables<'_> {
     /// The number of the newest event of all.
     pub(super) fn newest_event(&mut self) -> StoreResult<u64> {
-        let newest = self.one("SELECT COALESCE(MAX(sequence), 0) FROM events", &[], |row| row.number(0))?;
-        Ok(newest.unwrap_or_default())
+        self.number("SELECT COALESCE(MAX(sequence), 0) FROM events", &[])
     }
 }
 

@@ -1,5 +1,6 @@
 //! The tables in SQL and their versions.
 
+use super::operations::record;
 use super::{SqlRow, SqlTables, SqlTx, params, unreadable};
 use crate::{HistoryEntry, HistoryKey, StoreError};
 use formwork_store_core::backend::{OperationTables as _, StoreResult};
@@ -154,9 +155,6 @@ pub(super) fn creation(format: u32, dialect: Dialect) -> impl Iterator<Item = St
     std::iter::once(&META).chain(migrations).map(move |statement| spelled(statement, dialect))
 }
 
-/// How many records are read at a time.
-pub(super) const BATCH: usize = 500;
-
 /// The work that is left of a migration. The table `meta` holds it, so it survives a kill and is part of a backup.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Stage {
@@ -229,18 +227,13 @@ pub(super) fn migrate_tables(tx: &mut dyn SqlTx, dialect: Dialect) -> StoreResul
 
 /// Lists the operations of a store of an older format by stack, except those that can't be read.
 fn list_operations(tx: &mut dyn SqlTx) -> StoreResult<()> {
-    let mut tables = SqlTables::new(tx);
-    let mut last = String::new();
-    loop {
-        let found = tables.operations_after(&last, BATCH)?;
-        let Some((end, _)) = found.last() else { return Ok(()) };
-        last.clone_from(end);
-        for record in found.into_iter().filter_map(|(_, record)| record.ok()) {
-            let mut entries = HistoryEntry::of_stacks(&record);
-            entries.push(HistoryEntry::mark(HistoryKey::of_unindexed(&record.project)));
-            tables.insert_history(&record.id, &entries)?;
-        }
-    }
+    let sql = "SELECT id, body FROM operations WHERE id > $1";
+    SqlTables::new(tx).for_each_by_id(sql, record, |tables, _, record| {
+        let Ok(record) = record else { return Ok(()) };
+        let mut entries = HistoryEntry::of_stacks(&record);
+        entries.push(HistoryEntry::mark(HistoryKey::of_unindexed(&record.project)));
+        tables.insert_history(&record.id, &entries)
+    })
 }
 
 /// The store's format, if this program knows it; 0 for one that has no tables yet.

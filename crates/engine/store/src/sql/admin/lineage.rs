@@ -36,7 +36,7 @@ impl Lineage {
         Ok(Self {
             founded: tables.object(InstanceRecord::ID)?.map(|object| object.created_at),
             restore: restore.map(|record| record.doc),
-            operations: tables.one(newest, &[], |row| row.number(0))?.unwrap_or_default(),
+            operations: tables.number(newest, &[])?,
         })
     }
 

@@ -3,8 +3,8 @@
 use super::conceal::{conceal_past, read_facts};
 use super::{AdminError, Ledger, with_inheritance};
 use crate::sql::encryption::PRIVATE_OBJECTS;
-use crate::sql::schema::{BATCH, Stage, migrate_tables};
-use crate::sql::{Cipher, SqlTables, params};
+use crate::sql::schema::{Stage, migrate_tables};
+use crate::sql::{Cipher, SqlRow, SqlTables, params};
 use crate::{Concealment, Conversion, StoreError, StoredObject};
 use formwork_core_model::{InstanceKey, Row};
 use formwork_store_core::backend::{
@@ -92,23 +92,14 @@ fn for_objects(
 }
 
 fn convert_rows(tables: &mut SqlTables<'_>, concealment: &mut dyn Concealment) -> StoreResult<()> {
-    let mut last = String::new();
-    loop {
-        let page = tables.all(
-            "SELECT id, body FROM rows WHERE id > $1 ORDER BY id LIMIT $2",
-            params![&last, BATCH],
-            |found| Ok((found.text(0)?.to_owned(), found.text(1).map(str::to_owned))),
-        )?;
-        let Some((end, _)) = page.last() else { return Ok(()) };
-        last.clone_from(end);
-        for (id, body) in page {
-            unless_damaged(body.and_then(|body| {
-                let mut row: Row = tables.unpack("row", &id, &body)?;
-                if concealment.conceal_row(tables, &mut row)? || row.is_target() {
-                    tables.update_row(&row, RowPlacement::Kept)?;
-                }
-                Ok(())
-            }))?;
-        }
-    }
+    let read = |found: &dyn SqlRow| found.text(1).map(str::to_owned);
+    tables.for_each_by_id("SELECT id, body FROM rows WHERE id > $1", read, |tables, id, body| {
+        unless_damaged(body.and_then(|body| {
+            let mut row: Row = tables.unpack("row", id, &body)?;
+            if concealment.conceal_row(tables, &mut row)? || row.is_target() {
+                tables.update_row(&row, RowPlacement::Kept)?;
+            }
+            Ok(())
+        }))
+    })
 }
