@@ -35,8 +35,7 @@ impl SqlTables<'_> {
     pub(super) fn insert_plan(&mut self, id: &str, plan: &Plan) -> StoreResult<()> {
         let repeats = plan.steps.iter().any(|step| step.action == Action::NoOp);
         let body = self.pack("plan", id, plan, if repeats { Sharing::Whole(id) } else { Sharing::Values })?;
-        self.execute("INSERT INTO plans (operation, body) VALUES ($1, $2)", params![id, &body])?;
-        Ok(())
+        self.execute("INSERT INTO plans (operation, body) VALUES ($1, $2)", params![id, &body])
     }
 
     /// Reads a plan. Strings of more than `longest` bytes may be empty in it.

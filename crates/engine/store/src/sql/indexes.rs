@@ -110,8 +110,7 @@ impl IndexTables for SqlTables<'_> {
             "INSERT INTO stack_targets (stack, target, type, resources) VALUES ($1, $2, $3, 1) \
              ON CONFLICT (stack, target, type) DO UPDATE SET resources = stack_targets.resources + 1",
             params![stack.as_str(), at.target.as_str(), at.type_name.as_str()],
-        )?;
-        Ok(())
+        )
     }
 
     fn remove_use(&mut self, stack: &StackId, at: &TypeAtTarget) -> StoreResult<()> {

@@ -71,26 +71,25 @@ impl SqlTables<'_> {
         Ok(rows)
     }
 
-    /// Runs an `INSERT` or `UPDATE` that takes all of a row's columns, with the id last.
-    fn put_row(&mut self, sql: &str, row: &Row) -> StoreResult<()> {
+    /// Runs an `INSERT` or `UPDATE` that takes a row's columns, with the id last. The stack and the position come first,
+    /// unless they are kept.
+    fn put_row(&mut self, sql: &str, row: &Row, placement: RowPlacement) -> StoreResult<()> {
         let id = row.id.as_str();
         let body = self.pack("row", id, row, Sharing::Known)?;
-        self.execute(
-            sql,
-            params![
-                row.stack.as_str(),
-                row.label.as_str(),
-                u64::from(row.position),
-                row.revision,
-                row.is_live(),
-                is_going(row),
-                !row.references.is_empty(),
-                &body,
-                &encode("row", id, &TypeAtTarget::of_row(row))?,
-                id,
-            ],
-        )?;
-        Ok(())
+        let targets = encode("row", id, &TypeAtTarget::of_row(row))?;
+        let columns = params![
+            row.stack.as_str(),
+            u64::from(row.position),
+            row.label.as_str(),
+            row.revision,
+            row.is_live(),
+            is_going(row),
+            !row.references.is_empty(),
+            &body,
+            &targets,
+            id,
+        ];
+        self.execute(sql, if placement == RowPlacement::Kept { &columns[2..] } else { columns })
     }
 }
 
@@ -127,40 +126,26 @@ impl RowTables for SqlTables<'_> {
 
     fn insert_row(&mut self, row: &Row) -> StoreResult<()> {
         self.put_row(
-            "INSERT INTO rows (stack, label, position, revision, live, going, refers, body, targets, id) \
+            "INSERT INTO rows (stack, position, label, revision, live, going, refers, body, targets, id) \
              VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10)",
             row,
+            RowPlacement::Moved,
         )
     }
 
     fn update_row(&mut self, row: &Row, placement: RowPlacement) -> StoreResult<()> {
-        match placement {
+        let sql = match placement {
             // SQLite writes an index again whose columns are named here, whatever their values are.
             RowPlacement::Kept => {
-                let id = row.id.as_str();
-                let body = self.pack("row", id, row, Sharing::Known)?;
-                self.execute(
-                    "UPDATE rows SET label = $1, revision = $2, live = $3, going = $4, refers = $5, \
-                     body = $6, targets = $7 WHERE id = $8",
-                    params![
-                        row.label.as_str(),
-                        row.revision,
-                        row.is_live(),
-                        is_going(row),
-                        !row.references.is_empty(),
-                        &body,
-                        &encode("row", id, &TypeAtTarget::of_row(row))?,
-                        id,
-                    ],
-                )?;
-                Ok(())
+                "UPDATE rows SET label = $1, revision = $2, live = $3, going = $4, refers = $5, \
+                 body = $6, targets = $7 WHERE id = $8"
             }
-            RowPlacement::Moved => self.put_row(
-                "UPDATE rows SET stack = $1, label = $2, position = $3, revision = $4, live = $5, \
-                 going = $6, refers = $7, body = $8, targets = $9 WHERE id = $10",
-                row,
-            ),
-        }
+            RowPlacement::Moved => {
+                "UPDATE rows SET stack = $1, position = $2, label = $3, revision = $4, live = $5, \
+                 going = $6, refers = $7, body = $8, targets = $9 WHERE id = $10"
+            }
+        };
+        self.put_row(sql, row, placement)
     }
 
     fn set_references(&mut self, from: &RowId, to: &[RowId]) -> StoreResult<()> {

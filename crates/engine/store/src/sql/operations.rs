@@ -58,8 +58,7 @@ impl LeaseTables for SqlTables<'_> {
     }
 
     fn delete_lease(&mut self, stack: &StackId) -> StoreResult<()> {
-        self.execute("DELETE FROM leases WHERE stack = $1", params![stack.as_str()])?;
-        Ok(())
+        self.execute("DELETE FROM leases WHERE stack = $1", params![stack.as_str()])
     }
 
     fn put_lease(&mut self, lease: &Lease) -> StoreResult<()> {
@@ -77,8 +76,7 @@ impl LeaseTables for SqlTables<'_> {
                 holder.map(|holder| holder.since),
                 holder.map(|holder| holder.expires_at),
             ],
-        )?;
-        Ok(())
+        )
     }
 }
 
@@ -127,8 +125,7 @@ impl OperationTables for SqlTables<'_> {
         self.execute(
             "UPDATE operations SET finished_at = $1, body = $2 WHERE id = $3",
             params![record.finished_at, &encode("operation", id, record)?, id],
-        )?;
-        Ok(())
+        )
     }
 
     fn operations(
@@ -182,8 +179,7 @@ impl OperationTables for SqlTables<'_> {
         let id = operation.as_str();
         self.execute("DELETE FROM journal WHERE operation = $1", params![id])?;
         self.wipe_slots(operation)?;
-        self.execute("UPDATE operations SET compacted = 1 WHERE id = $1", params![id])?;
-        Ok(())
+        self.execute("UPDATE operations SET compacted = 1 WHERE id = $1", params![id])
     }
 
     fn insert_history(&mut self, operation: &OperationId, entries: &[HistoryEntry]) -> StoreResult<()> {
@@ -272,8 +268,7 @@ impl OperationTables for SqlTables<'_> {
                 &encode("saved plan", &id, &plan.slots)?,
                 &self.cipher.encode("saved plan", &id, &plan.request)?,
             ],
-        )?;
-        Ok(())
+        )
     }
 
     /// Deletes up to `most` saved plans that were made before `before`, and up to `most` that are not among the newest
@@ -288,8 +283,7 @@ impl OperationTables for SqlTables<'_> {
             "DELETE FROM saved_plans WHERE hash IN (SELECT hash FROM saved_plans \
              ORDER BY created_at DESC, hash DESC LIMIT $1 OFFSET $2)",
             params![most, keep],
-        )?;
-        Ok(())
+        )
     }
 
     fn next_sequence(&mut self, operation: &OperationId) -> StoreResult<u64> {
@@ -317,12 +311,10 @@ impl OperationTables for SqlTables<'_> {
         self.execute(
             "INSERT INTO slots (operation, slot, sealed) VALUES ($1, $2, $3)",
             params![operation.as_str(), id.as_str(), sealed.as_str()],
-        )?;
-        Ok(())
+        )
     }
 
     fn wipe_slots(&mut self, operation: &OperationId) -> StoreResult<()> {
-        self.execute("DELETE FROM slots WHERE operation = $1", params![operation.as_str()])?;
-        Ok(())
+        self.execute("DELETE FROM slots WHERE operation = $1", params![operation.as_str()])
     }
 }

@@ -82,16 +82,14 @@ impl ObjectTables for SqlTables<'_> {
                 object.created_at,
                 object.updated_at,
             ],
-        )?;
-        Ok(())
+        )
     }
 
     fn update_object(&mut self, object: &StoredObject) -> StoreResult<()> {
         self.execute(
             "UPDATE objects SET doc = $1, version = $2, updated_at = $3 WHERE id = $4",
             params![&self.cipher.encode_document(object)?, object.version, object.updated_at, &object.id],
-        )?;
-        Ok(())
+        )
     }
 
     fn delete_object(&mut self, id: &str) -> StoreResult<()> {
@@ -181,8 +179,7 @@ impl ObjectTables for SqlTables<'_> {
         self.execute(
             "INSERT INTO object_effects (token, outcome) VALUES ($1, $2)",
             params![&id, &encode("effect", &id, outcome)?],
-        )?;
-        Ok(())
+        )
     }
 }
 
@@ -237,8 +234,7 @@ impl RecordTables for SqlTables<'_> {
                 record.allowed,
                 &encode("audit of", &record.subject, &record.detail)?,
             ],
-        )?;
-        Ok(())
+        )
     }
 
     fn audit_log(
