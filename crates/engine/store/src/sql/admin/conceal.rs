@@ -5,11 +5,11 @@
 //! their contents, and so do saved plans.
 
 use super::AdminError;
-use super::layout::{Record, Table, param, places, tables_of};
+use super::layout::{Record, Table, tables_of};
 use super::migrate::unless_damaged;
 use crate::sql::blobs::{OF_TARGET, Sharing, is_packed};
 use crate::sql::schema::KNOWN_FORMAT;
-use crate::sql::{Param, SqlTables, encode, params};
+use crate::sql::{SqlTables, encode, params};
 use crate::{Concealment, PastRecord, StoredFacts};
 use formwork_core_model::{Json, RowId};
 use formwork_store_core::backend::StoreResult;
@@ -100,10 +100,7 @@ fn rewrite(
     } else {
         encode(name, id, &body)?
     };
-    let wanted = places(2, table.key.len());
-    let sql = format!("UPDATE {name} SET {} = $1 WHERE ({}) = ({wanted})", column.name, table.key_list());
-    let key = table.key.iter().map(|at| param(&record[*at]));
-    tables.execute(&sql, &[Param::Text(&text)].into_iter().chain(key).collect::<Vec<_>>())
+    table.set_text(tables, record, &column.name, &text)
 }
 
 #[cfg(test)]

@@ -57,7 +57,7 @@ pub(super) fn tables_of(format: u32) -> StoreResult<Vec<Table>> {
 }
 
 /// A value of a record as a parameter.
-pub(super) fn param(value: &Json) -> Param<'_> {
+fn param(value: &Json) -> Param<'_> {
     match value {
         Json::String(text) => Param::Text(text),
         other => other.as_i64().map_or(Param::Null, Param::Int),
@@ -65,7 +65,7 @@ pub(super) fn param(value: &Json) -> Param<'_> {
 }
 
 /// A list of `count` SQL placeholders: `$first, $first+1, …`
-pub(super) fn places(first: usize, count: usize) -> String {
+fn places(first: usize, count: usize) -> String {
     (first..first + count).map(|place| format!("${place}")).collect::<Vec<_>>().join(", ")
 }
 
@@ -75,8 +75,27 @@ impl Table {
     }
 
     /// The columns of the primary key, as a list in SQL.
-    pub(super) fn key_list(&self) -> String {
+    fn key_list(&self) -> String {
         self.key.iter().map(|at| self.columns[*at].name.as_str()).collect::<Vec<_>>().join(", ")
+    }
+
+    /// A record's value in a column; null if the table has no such column.
+    pub(super) fn value<'r>(&self, record: &'r Record, name: &str) -> &'r Json {
+        self.columns.iter().position(|column| column.name == name).map_or(&Json::Null, |at| &record[at])
+    }
+
+    /// Replaces the text in one column of a stored record.
+    pub(super) fn set_text(
+        &self,
+        tables: &mut SqlTables<'_>,
+        record: &Record,
+        column: &str,
+        text: &str,
+    ) -> StoreResult<()> {
+        let wanted = places(2, self.key.len());
+        let sql = format!("UPDATE {} SET {column} = $1 WHERE ({}) = ({wanted})", self.name, self.key_list());
+        let key = self.key.iter().map(|at| param(&record[*at]));
+        tables.execute(&sql, &[Param::Text(text)].into_iter().chain(key).collect::<Vec<_>>())
     }
 
     /// Whether a record has a value of the right type for each column.

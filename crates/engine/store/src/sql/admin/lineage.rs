@@ -5,7 +5,7 @@ use super::layout::{Record, Table};
 use super::{AdminError, Ledger};
 use crate::sql::SqlTables;
 use crate::{InstanceRecord, Record as _, RestoreRecord};
-use formwork_core_model::{Json, Timestamp};
+use formwork_core_model::Timestamp;
 use formwork_store_core::backend::{ObjectTables as _, StoreResult};
 use std::io::Read;
 
@@ -42,19 +42,16 @@ impl Lineage {
 
     /// Updates the lineage with one record of a backup.
     pub(super) fn note(&mut self, table: &Table, record: &Record) {
-        let column = |name: &str| {
-            table.columns.iter().position(|candidate| candidate.name == name).map(|at| &record[at])
-        };
-        let text = |name: &str| column(name).and_then(Json::as_str);
-        match (table.name.as_str(), text("id")) {
+        let column = |name: &str| table.value(record, name);
+        match (table.name.as_str(), column("id").as_str()) {
             ("operations", _) => {
-                self.operations = self.operations.max(column("number").and_then(Json::as_u64).unwrap_or(0));
+                self.operations = self.operations.max(column("number").as_u64().unwrap_or(0));
             }
             ("objects", Some(InstanceRecord::ID)) => {
-                self.founded = column("created_at").and_then(Json::as_i64).map(Timestamp);
+                self.founded = column("created_at").as_i64().map(Timestamp);
             }
             ("objects", Some(RestoreRecord::ID)) => {
-                self.restore = text("doc").and_then(|doc| serde_json::from_str(doc).ok());
+                self.restore = column("doc").as_str().and_then(|doc| serde_json::from_str(doc).ok());
             }
             _ => {}
         }

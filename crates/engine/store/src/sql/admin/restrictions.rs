@@ -89,10 +89,7 @@ struct SafeguardedRow {
 impl Restrictions {
     /// Adds those of one record.
     pub(super) fn note(&mut self, table: &Table, record: &Record) {
-        let text = |name: &str| {
-            let at = table.columns.iter().position(|column| column.name == name);
-            at.and_then(|at| record[at].as_str()).unwrap_or_default()
-        };
+        let text = |name: &str| table.value(record, name).as_str().unwrap_or_default();
         if table.name == "objects" {
             self.note_object(text("type"), text("id"), text("project"), text("doc"));
         } else if table.name == "rows" {

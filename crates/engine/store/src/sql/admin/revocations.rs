@@ -79,11 +79,7 @@ impl LaterAccess {
         }
         let mut done = Revocations { lost: self.restrictions.lost_in(restored), ..Revocations::default() };
         for type_name in CREDENTIALS.into_iter().chain(GRANTS) {
-            let projects = Vec::new();
-            let limit = usize::MAX;
-            let query =
-                ListQuery { type_name: type_name.to_owned(), projects, linked: None, limit, offset: 0 };
-            for object in tables.objects(&query)?.items {
+            for object in tables.objects(&ListQuery::of_type(type_name))?.items {
                 let later = self.objects.get(&(type_name.to_owned(), object.id.clone()));
                 // A data directory's new token may have the id of its old one.
                 let later = later.filter(|doc| type_name != TOKEN || doc["digest"] == object.doc["digest"]);
@@ -139,9 +135,7 @@ type Entry = ((String, String), Json);
 
 /// The type, id and document of a record that is a credential, a grant or a mark.
 fn access_object(table: &Table, record: &Record) -> Result<Option<Entry>, AdminError> {
-    let text = |name: &str| {
-        table.columns.iter().position(|column| column.name == name).and_then(|at| record[at].as_str())
-    };
+    let text = |name: &str| table.value(record, name).as_str();
     let matters = |name: &&str| CREDENTIALS.contains(name) || GRANTS.contains(name) || *name == MARK;
     if table.name != "objects" {
         return Ok(None);

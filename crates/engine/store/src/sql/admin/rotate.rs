@@ -2,12 +2,12 @@
 //!
 //! A sealed value is an encrypted one. The *instance key* encrypts all of a ledger's secrets.
 
-use super::layout::{Record, Table, param, places, tables_of};
+use super::layout::{Record, Table, tables_of};
 use super::{AdminError, Ledger, with_inheritance};
 use crate::sql::blobs::{PACKED, is_packed};
 use crate::sql::encryption::SEALED;
 use crate::sql::schema::{KNOWN_FORMAT, migrate_tables};
-use crate::sql::{Param, SqlTables, encode, params};
+use crate::sql::{SqlTables, encode, params};
 use crate::{InstanceRecord, encode_over};
 use formwork_core_model::{InstanceKey, Sealed};
 use formwork_store_core::backend::{LeaseTables as _, ObjectTables as _, StoreResult};
@@ -82,12 +82,7 @@ impl Table {
             let Some(stored) = record[at].as_str() else { continue };
             let (start, data) = stored.split_at(self.sealed_length(record, stored));
             let (text, count @ 1..) = rewrapped(start, rewrap) else { continue };
-            let text = text + data;
-            let key = self.key_list();
-            let wanted = places(2, self.key.len());
-            let sql = format!("UPDATE {} SET {} = $1 WHERE ({key}) = ({wanted})", self.name, column.name);
-            let key = self.key.iter().map(|at| param(&record[*at]));
-            tables.execute(&sql, &[Param::Text(&text)].into_iter().chain(key).collect::<Vec<_>>())?;
+            self.set_text(tables, record, &column.name, &(text + data))?;
             total += count;
         }
         Ok(total)
