@@ -6,7 +6,7 @@
 use formwork_rig::TestPostgres;
 use formwork_store::contract::given;
 use formwork_store::{
-    LeaseGuard, MemOptions, MemStore, PostgresOptions, PostgresStore, SqliteOptions, SqliteStore, Store, Unit,
+    LeaseGuard, MemOptions, MemStore, PostgresStore, SqliteOptions, SqliteStore, Store, Unit,
 };
 use serde_json::json;
 use std::sync::Arc;
@@ -38,7 +38,7 @@ async fn main() {
             .map(TestPostgres::fresh_database)
     });
     if let Some(address) = address.await.unwrap() {
-        let store = PostgresStore::open(&address, &PostgresOptions::default()).await.unwrap();
+        let store = PostgresStore::open(&address).await.unwrap();
         measure("PostgreSQL", Arc::new(store), 1_000).await;
     }
 }

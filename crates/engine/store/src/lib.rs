@@ -16,6 +16,6 @@ mod sqlite;
 pub use bucket::{Bucket, BucketOptions, BucketStore, Download};
 pub use formwork_store_core::*;
 pub use generation::Incomplete;
-pub use postgres::{Postgres, PostgresOptions, PostgresStore};
+pub use postgres::{Postgres, PostgresStore};
 pub use sql::{SqlStore, admin};
 pub use sqlite::{Sqlite, SqliteOptions, SqliteStore};

@@ -5,8 +5,8 @@
 
 use crate::generation::{self, Checkpoints, Incomplete};
 use crate::sql::{
-    Access, Connection, Control, Dialect, LONG_LOCK_MILLIS, Param, SqlRow, SqlStore, SqlTx, create_or_check,
-    fault,
+    Access, Connection, Control, Dialect, LONG_LOCK_MILLIS, Param, READERS, SqlRow, SqlStore, SqlTx,
+    create_or_check, fault,
 };
 use crate::{Clock, Obstacle, StoreError, SystemClock, Unavailable};
 use formwork_core_model::Timestamp;
@@ -32,24 +32,19 @@ pub struct SqliteOptions {
     /// The clock that leases run by. All processes that use the file must agree on it, which those
     /// of one machine do.
     pub clock: Arc<dyn Clock>,
-    /// How many threads read, at least one.
-    pub readers: usize,
     /// How long a writer waits for that of another process.
     pub busy_timeout: Duration,
 }
 
 impl Default for SqliteOptions {
     fn default() -> Self {
-        Self { clock: Arc::new(SystemClock), readers: 2, busy_timeout: Duration::from_secs(30) }
+        Self { clock: Arc::new(SystemClock), busy_timeout: Duration::from_secs(30) }
     }
 }
 
 impl fmt::Debug for SqliteOptions {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("SqliteOptions")
-            .field("readers", &self.readers)
-            .field("busy_timeout", &self.busy_timeout)
-            .finish_non_exhaustive()
+        f.debug_struct("SqliteOptions").field("busy_timeout", &self.busy_timeout).finish_non_exhaustive()
     }
 }
 
@@ -69,7 +64,7 @@ impl SqliteStore {
         let path = path.as_ref();
         create_owner_only(path).map_err(|error| fault("opening the store", error))?;
         let writer = SqliteConnection::open(path, Access::Write, options)?;
-        let readers = (0..options.readers.max(1))
+        let readers = (0..READERS)
             .map(|_| SqliteConnection::open(path, Access::Read, options))
             .collect::<StoreResult<_>>()?;
         Self::over(writer, readers, |writer| create_or_check(writer, DIALECT))

@@ -8,8 +8,8 @@ use formwork_control::Migration;
 use formwork_core_model::InstanceKey;
 use formwork_store::admin::{Access, AdminError, Ledger};
 use formwork_store::{
-    Bucket, BucketOptions, BucketStore, Download, MemOptions, MemStore, PostgresOptions, PostgresStore,
-    SqliteOptions, SqliteStore, Store, StoreError,
+    Bucket, BucketOptions, BucketStore, Download, MemOptions, MemStore, PostgresStore, SqliteOptions,
+    SqliteStore, Store, StoreError,
 };
 use std::fs::File;
 use std::os::unix::fs::OpenOptionsExt as _;
@@ -127,7 +127,7 @@ async fn connect(
             if !may_create && !exists(settings).await? {
                 return Err(no_state(settings));
             }
-            Arc::new(PostgresStore::open(url.expose(), &PostgresOptions::default()).await?)
+            Arc::new(PostgresStore::open(url.expose()).await?)
         }
         Database::Bucket(url) => {
             let url = url.clone();

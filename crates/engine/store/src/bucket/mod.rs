@@ -19,7 +19,7 @@ mod snapshot;
 mod transport;
 mod turn;
 
-use crate::sql::{Access, Connection, SqlStore, create_or_check};
+use crate::sql::{Access, Connection, READERS, SqlStore, create_or_check};
 use crate::sqlite::DIALECT;
 use connection::{BucketConnection, Shared};
 use error::BucketResult;
@@ -35,9 +35,6 @@ use std::fmt;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
-
-/// How many connections read the copy.
-const READERS: usize = 2;
 
 /// A store in a bucket.
 pub type BucketStore = SqlStore<Bucket>;

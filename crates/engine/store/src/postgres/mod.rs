@@ -8,7 +8,9 @@ mod connection;
 mod session;
 
 use crate::StoreError;
-use crate::sql::{Access, Connection, Control, Dialect, SqlStore, SqlTx as _, create_or_check, fault};
+use crate::sql::{
+    Access, Connection, Control, Dialect, READERS, SqlStore, SqlTx as _, create_or_check, fault,
+};
 use connection::PostgresConnection;
 use formwork_libpq::{ClientDefaults, Settings};
 use formwork_store_core::backend::StoreResult;
@@ -23,19 +25,6 @@ pub type PostgresStore = SqlStore<Postgres>;
 /// The database of a [`PostgresStore`].
 #[derive(Debug)]
 pub enum Postgres {}
-
-/// How a PostgreSQL store behaves.
-#[derive(Clone, Debug)]
-pub struct PostgresOptions {
-    /// How many connections read, at least one.
-    pub readers: usize,
-}
-
-impl Default for PostgresOptions {
-    fn default() -> Self {
-        Self { readers: 2 }
-    }
-}
 
 pub(crate) const DIALECT: Dialect =
     Dialect { text: "TEXT COLLATE \"C\"", clustered: "", serial: "BIGINT PRIMARY KEY" };
@@ -71,14 +60,13 @@ impl PostgresStore {
     /// # Errors
     /// [`StoreError::Newer`] for the store of a newer version, and [`StoreError::Unmigrated`] for that of an older one.
     /// Both are left as they are. [`StoreError::Fault`].
-    pub async fn open(url: &str, options: &PostgresOptions) -> Result<Self, StoreError> {
+    pub async fn open(url: &str) -> Result<Self, StoreError> {
         let settings = settings_of(url)?;
-        let readers = options.readers.max(1);
         let (answer, answered) = oneshot::channel();
         // The client blocks, and must neither be made nor dropped where an async runtime runs.
         thread::Builder::new()
             .name("store-open".to_owned())
-            .spawn(move || drop(answer.send(connect(&settings, readers))))
+            .spawn(move || drop(answer.send(connect(&settings))))
             .map_err(|error| fault("starting a thread", error))?;
         answered.await.map_err(|error| fault("opening the store", error))?
     }
@@ -101,10 +89,10 @@ pub(crate) fn connect_one(url: &str, access: Access) -> StoreResult<Box<dyn Conn
 }
 
 /// Opens all connections at the same time, and creates or checks the schema.
-fn connect(settings: &Arc<Settings>, readers: usize) -> StoreResult<PostgresStore> {
+fn connect(settings: &Arc<Settings>) -> StoreResult<PostgresStore> {
     let (writer, reading) = thread::scope(|scope| {
         let open_reader = |_| scope.spawn(|| PostgresConnection::open(settings, Access::Read));
-        let opening: Vec<_> = (0..readers).map(open_reader).collect();
+        let opening: Vec<_> = (0..READERS).map(open_reader).collect();
         let writer = PostgresConnection::open(settings, Access::Write);
         let reading =
             opening.into_iter().map(|open| open.join().unwrap_or_else(|panic| resume_unwind(panic)));

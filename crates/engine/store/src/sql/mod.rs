@@ -29,6 +29,9 @@ use formwork_store_core::backend::{ObjectTables as _, StoreResult};
 use serde::{Serialize, de::DeserializeOwned};
 use std::collections::HashMap;
 
+/// How many connections of a store read.
+pub(crate) const READERS: usize = 2;
+
 /// A parameter of a statement.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Param<'a> {

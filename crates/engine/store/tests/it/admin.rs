@@ -10,9 +10,9 @@ use formwork_rig::TestPostgres;
 use formwork_store::admin::{Access, AdminError, LaterAccess, Ledger, Prune, Pruned, verify};
 use formwork_store::contract::given;
 use formwork_store::{
-    Begin, DomainTx, HistoryEntry, HistoryKey, Incomplete, InstanceRecord, NewObject, PostgresOptions,
-    PostgresStore, Record as _, RestoreRecord, RestoreStage, RowSlot, SavedPlan, SqliteOptions, SqliteStore,
-    Store, TakenOver, Unit, is_restored,
+    Begin, DomainTx, HistoryEntry, HistoryKey, Incomplete, InstanceRecord, NewObject, PostgresStore,
+    Record as _, RestoreRecord, RestoreStage, RowSlot, SavedPlan, SqliteOptions, SqliteStore, Store,
+    TakenOver, Unit, is_restored,
 };
 use rusqlite::types::Value;
 use serde_json::json;
@@ -196,7 +196,7 @@ fn a_backup_is_one_snapshot_while_others_write() {
         vec![(Arc::new(place.open("live")), Ledger::sqlite(&place.path("live"), Access::Read).unwrap())];
     if let Some(server) = TestPostgres::shared() {
         let url = server.fresh_database();
-        let store = place.runtime.block_on(PostgresStore::open(&url, &PostgresOptions::default())).unwrap();
+        let store = place.runtime.block_on(PostgresStore::open(&url)).unwrap();
         pairs.push((Arc::new(store), Ledger::postgres(&url, Access::Read).unwrap()));
     }
     for (store, mut ledger) in pairs {
@@ -371,9 +371,8 @@ fn a_restore_outdates_open_reviews_and_pruning_keeps_the_outcome_of_applied_ones
     check(place.ledger("second"), &|| Arc::new(place.open("second")));
     if let Some(server) = TestPostgres::shared() {
         let url = server.fresh_database();
-        let open = || -> Arc<dyn Store> {
-            Arc::new(place.runtime.block_on(PostgresStore::open(&url, &PostgresOptions::default())).unwrap())
-        };
+        let open =
+            || -> Arc<dyn Store> { Arc::new(place.runtime.block_on(PostgresStore::open(&url)).unwrap()) };
         check(Ledger::postgres(&url, Access::Write).unwrap(), &open);
     }
 }
@@ -390,7 +389,7 @@ fn a_process_that_outlives_a_rotation_stores_nothing() {
         let url = server.fresh_database();
         let mut ledger = Ledger::postgres(&url, Access::Write).unwrap();
         ledger.restore(bytes.as_slice(), None).unwrap();
-        let store = place.runtime.block_on(PostgresStore::open(&url, &PostgresOptions::default())).unwrap();
+        let store = place.runtime.block_on(PostgresStore::open(&url)).unwrap();
         pairs.push((Arc::new(store), ledger));
     }
     for (store, mut ledger) in pairs {

@@ -11,8 +11,8 @@ use formwork_rig::TestPostgres;
 use formwork_store::admin::{Access, Ledger};
 use formwork_store::contract::given;
 use formwork_store::{
-    Begin, DomainTx, HistoryEntry, HistoryKey, InstanceRecord, NewObject, PostgresOptions, PostgresStore,
-    Record as _, SavedPlan, SqliteOptions, SqliteStore, Store, StoreError, Unit,
+    Begin, DomainTx, HistoryEntry, HistoryKey, InstanceRecord, NewObject, PostgresStore, Record as _,
+    SavedPlan, SqliteOptions, SqliteStore, Store, StoreError, Unit,
 };
 use serde_json::json;
 use std::io::Read as _;
@@ -50,9 +50,7 @@ impl Database {
 
     fn open(&self, key: Option<&InstanceKey>) -> Box<dyn Store> {
         let store: Box<dyn Store> = match &self.url {
-            Some(url) => Box::new(
-                self.runtime.block_on(PostgresStore::open(url, &PostgresOptions::default())).unwrap(),
-            ),
+            Some(url) => Box::new(self.runtime.block_on(PostgresStore::open(url)).unwrap()),
             None => Box::new(
                 SqliteStore::open(self.directory.path().join("db"), &SqliteOptions::default()).unwrap(),
             ),

@@ -7,7 +7,7 @@ use async_trait::async_trait;
 use formwork_rig::{NetworkPostgres, TestPostgres};
 use formwork_store::admin::{Access, Ledger};
 use formwork_store::contract::World;
-use formwork_store::{PostgresOptions, PostgresStore, Store, StoreError};
+use formwork_store::{PostgresStore, Store, StoreError};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -17,7 +17,7 @@ struct Database {
 }
 
 pub(crate) async fn open(address: &str) -> Result<PostgresStore, StoreError> {
-    PostgresStore::open(address, &PostgresOptions::default()).await
+    PostgresStore::open(address).await
 }
 
 /// The server is started where its waiting stops nobody.

@@ -10,8 +10,7 @@ use formwork_model::{InstanceKey, Json, Secret};
 use formwork_rig::TestPostgres;
 use formwork_scripted_provider::Provider;
 use formwork_store::{
-    MemOptions, MemStore, NewObject, ObjectChange, PostgresOptions, PostgresStore, RestoreRecord,
-    RestoreStage, Store,
+    MemOptions, MemStore, NewObject, ObjectChange, PostgresStore, RestoreRecord, RestoreStage, Store,
 };
 use serde_json::json;
 use std::collections::BTreeMap;
@@ -69,7 +68,7 @@ impl World {
     /// `None` if PostgreSQL is not installed.
     pub(crate) async fn on_postgres() -> Option<Self> {
         let url = TestPostgres::shared()?.fresh_url();
-        let store = PostgresStore::open(&url, &PostgresOptions::default()).await.expect("it opens");
+        let store = PostgresStore::open(&url).await.expect("it opens");
         Some(Self::over(Arc::new(store), Arc::new(Provider::start()), &[]).await)
     }
 
