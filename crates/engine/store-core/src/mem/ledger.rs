@@ -4,7 +4,6 @@
 //! lists the entries of a table whose compound key begins with `key`.
 
 use super::MemTables;
-use super::state::NumberedOperation;
 use crate::backend::{
     Lease, LeaseTables, OperationTables, RowHead, RowPlacement, RowTables, StoreResult, is_going,
 };
@@ -87,40 +86,36 @@ impl LeaseTables for MemTables<'_> {
 
 impl OperationTables for MemTables<'_> {
     fn operation(&mut self, id: &OperationId) -> StoreResult<Option<OperationRecord>> {
-        Ok(self.state.operations.get(id).map(|known| known.record.clone()))
+        Ok(self.state.numbers.get(id).and_then(|number| self.record(*number)))
     }
 
     fn insert_operation(&mut self, record: &OperationRecord, plan: &Arc<Plan>) -> StoreResult<()> {
         let state = &mut *self.state;
-        if state.operations.get(&record.id).is_some() {
+        if state.numbers.get(&record.id).is_some() {
             return Err(DuplicateKey::error(&record.id));
         }
-        let number = state.numbers.next_number();
-        state.numbers.insert(number, record.id.clone());
-        state.open.insert(number, record.id.clone());
+        let number = state.operations.next_number();
+        state.numbers.insert(record.id.clone(), number);
+        state.open.insert(number, ());
         for stack in &record.stacks {
             state.stack_operations.insert((stack.clone(), number), record.id.clone());
         }
-        state.project_operations.insert((record.project.clone(), number), record.id.clone());
+        state.project_operations.insert((record.project.clone(), number), ());
         state.plans.insert(record.id.clone(), plan.clone());
-        state
-            .operations
-            .insert(record.id.clone(), Arc::new(NumberedOperation { number, record: record.clone() }));
+        state.operations.insert(number, Arc::new(record.clone()));
         Ok(())
     }
 
     fn close_operation(&mut self, record: &OperationRecord) -> StoreResult<()> {
         let state = &mut *self.state;
-        let Some(number) = state.operations.get(&record.id).map(|known| known.number) else {
+        let Some(&number) = state.numbers.get(&record.id) else {
             return Ok(());
         };
         state.open.remove(&number);
         if let Some(at) = record.finished_at {
             state.ended.insert((at, record.id.clone()), ());
         }
-        state
-            .operations
-            .insert(record.id.clone(), Arc::new(NumberedOperation { number, record: record.clone() }));
+        state.operations.insert(number, Arc::new(record.clone()));
         Ok(())
     }
 
@@ -130,10 +125,9 @@ impl OperationTables for MemTables<'_> {
         limit: usize,
         offset: usize,
     ) -> StoreResult<Page<OperationRecord>> {
-        let ids = self.state.stack_operations.under(stack, 0).map(|(_, id)| id);
-        let Page { items, total } = page(ids, limit, offset);
-        let records = items.into_iter().filter_map(|id| self.state.operations.get(id));
-        Ok(Page { items: records.map(|known| known.record.clone()).collect(), total })
+        let numbers = self.state.stack_operations.under(stack, 0).map(|(number, _)| *number);
+        let Page { items, total } = page(numbers, limit, offset);
+        Ok(Page { items: items.into_iter().filter_map(|number| self.record(number)).collect(), total })
     }
 
     fn latest_operations(
@@ -143,14 +137,13 @@ impl OperationTables for MemTables<'_> {
         limit: usize,
     ) -> StoreResult<Vec<(u64, StoreResult<OperationRecord>)>> {
         let keys = (project.clone(), 0)..(project.clone(), before.unwrap_or(u64::MAX));
-        let ids = self.state.project_operations.range(keys).rev().take(limit);
-        let records = ids.filter_map(|((_, number), id)| Some((*number, self.state.operations.get(id)?)));
-        Ok(records.map(|(number, known)| (number, Ok(known.record.clone()))).collect())
+        let latest = self.state.project_operations.range(keys).rev().take(limit);
+        Ok(latest.filter_map(|((_, number), ())| Some((*number, Ok(self.record(*number)?)))).collect())
     }
 
     fn open_operations(&mut self) -> StoreResult<Vec<(OperationId, StoreResult<OperationRecord>)>> {
-        let open = self.state.open.iter().filter_map(|(_, id)| self.state.operations.get(id));
-        Ok(open.map(|known| (known.record.id.clone(), Ok(known.record.clone()))).collect())
+        let open = self.state.open.iter().filter_map(|(number, ())| self.record(*number));
+        Ok(open.map(|record| (record.id.clone(), Ok(record))).collect())
     }
 
     /// The operations that ended before `before` and still have a journal, earliest end first.
@@ -161,19 +154,16 @@ impl OperationTables for MemTables<'_> {
 
     /// Deletes a finished operation's journal and slots. Its history entries stay.
     fn drop_history(&mut self, operation: &OperationId) -> StoreResult<()> {
-        let entries: Vec<_> = self.state.journal.under(operation, 0).map(|(number, _)| *number).collect();
-        let keys: Vec<_> = entries.into_iter().map(|number| (operation.clone(), number)).collect();
-        self.state.journal.remove_all(&keys);
+        self.state.journal.remove_under(operation, 0);
         self.wipe_slots(operation)?;
-        let known = self.state.operations.get(operation);
-        if let Some(at) = known.and_then(|known| known.record.finished_at) {
+        if let Some(at) = self.operation(operation)?.and_then(|record| record.finished_at) {
             self.state.ended.remove(&(at, operation.clone()));
         }
         Ok(())
     }
 
     fn insert_history(&mut self, operation: &OperationId, entries: &[HistoryEntry]) -> StoreResult<()> {
-        let Some(number) = self.state.operations.get(operation).map(|known| known.number) else {
+        let Some(&number) = self.state.numbers.get(operation) else {
             return Ok(());
         };
         for entry in entries {
@@ -195,15 +185,18 @@ impl OperationTables for MemTables<'_> {
         let state = &*self.state;
         let entries = state.history.range((key.clone(), 0)..(key.clone(), before.unwrap_or(u64::MAX)));
         let found = entries.rev().take(limit).filter_map(|((_, number), body)| {
-            let known = state.operations.get(state.numbers.get(number)?)?;
-            Some(FoundEntry { number: *number, operation: Ok(known.record.clone()), body: Json::clone(body) })
+            Some(FoundEntry {
+                number: *number,
+                operation: Ok(self.record(*number)?),
+                body: Json::clone(body),
+            })
         });
         Ok(found.collect())
     }
 
     fn history_of(&mut self, operation: &OperationId, key: &HistoryKey) -> StoreResult<Option<Json>> {
-        let Some(known) = self.state.operations.get(operation) else { return Ok(None) };
-        Ok(self.state.history.get(&(key.clone(), known.number)).map(|body| Json::clone(body)))
+        let Some(&number) = self.state.numbers.get(operation) else { return Ok(None) };
+        Ok(self.state.history.get(&(key.clone(), number)).map(|body| Json::clone(body)))
     }
 
     fn plan(&mut self, operation: &OperationId) -> StoreResult<Option<Arc<Plan>>> {
@@ -227,8 +220,9 @@ impl OperationTables for MemTables<'_> {
         ages.sort_unstable();
         let beyond = ages.len().saturating_sub(keep);
         let old = ages.iter().take_while(|(at, _)| *at < before).count();
-        let hashes: Vec<_> = ages.into_iter().take(beyond.max(old).min(most)).map(|(_, hash)| hash).collect();
-        self.state.saved_plans.remove_all(&hashes);
+        for (_, hash) in ages.iter().take(beyond.max(old).min(most)) {
+            self.state.saved_plans.remove(hash);
+        }
         Ok(())
     }
 
@@ -264,14 +258,16 @@ impl OperationTables for MemTables<'_> {
     }
 
     fn wipe_slots(&mut self, operation: &OperationId) -> StoreResult<()> {
-        let slots = self.state.slots.under(operation, SlotId::new(""));
-        let keys: Vec<_> = slots.map(|(slot, _)| (operation.clone(), slot.clone())).collect();
-        self.state.slots.remove_all(&keys);
+        self.state.slots.remove_under(operation, SlotId::new(""));
         Ok(())
     }
 }
 
 impl MemTables<'_> {
+    fn record(&self, number: u64) -> Option<OperationRecord> {
+        self.state.operations.get(&number).map(|record| OperationRecord::clone(record))
+    }
+
     fn row_ids(&self, stack: &StackId) -> impl Iterator<Item = &RowId> {
         self.state.stack_rows.under(stack, RowId::new("")).map(|(row, ())| row)
     }
@@ -340,8 +336,7 @@ impl RowTables for MemTables<'_> {
     }
 
     fn set_references(&mut self, from: &RowId, to: &[RowId]) -> StoreResult<()> {
-        for old in self.references(from)? {
-            self.state.references.remove(&(from.clone(), old.clone()));
+        for old in self.state.references.remove_under(from, RowId::new("")) {
             self.state.referrers.remove(&(old, from.clone()));
         }
         for new in to {

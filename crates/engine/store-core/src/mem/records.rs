@@ -187,10 +187,8 @@ impl RecordTables for MemTables<'_> {
             let holder = holder.as_ref().map_or("", |holder| holder.operation.as_str());
             each(lease, &[stack.as_str(), &fence.0.to_string(), holder]);
         }
-        for (_, id) in state.numbers.iter() {
-            if let Some(known) = state.operations.get(id) {
-                each(operation, &[&text(&known.record)?]);
-            }
+        for (_, record) in state.operations.iter() {
+            each(operation, &[&text(record)?]);
         }
         for (id, body) in state.plans.iter() {
             each(plan, &[id.as_str(), &text(body)?]);

@@ -9,13 +9,6 @@ use formwork_core_model::{
 };
 use std::sync::Arc;
 
-/// An operation with its place in the order of operations.
-#[derive(Clone, Debug)]
-pub(super) struct NumberedOperation {
-    pub(super) number: u64,
-    pub(super) record: OperationRecord,
-}
-
 /// An object with its place in lists, its keys and its links.
 #[derive(Clone, Debug)]
 pub(super) struct IndexedObject {
@@ -54,15 +47,15 @@ state! {
     leases: Table<StackId, Lease>,
     /// Which stacks an unfinished operation has.
     leased: Table<(OperationId, StackId), ()>,
-    operations: Table<OperationId, Arc<NumberedOperation>>,
-    /// Numbers of all operations.
-    numbers: Table<u64, OperationId>,
+    /// All operations, by their numbers.
+    operations: Table<u64, Arc<OperationRecord>>,
+    numbers: Table<OperationId, u64>,
     /// Those that are not finished.
-    open: Table<u64, OperationId>,
+    open: Table<u64, ()>,
     /// Those that are finished and still have their journal.
     ended: Table<(Timestamp, OperationId), ()>,
     stack_operations: Table<(StackId, u64), OperationId>,
-    project_operations: Table<(ProjectId, u64), OperationId>,
+    project_operations: Table<(ProjectId, u64), ()>,
     plans: Table<OperationId, Arc<Plan>>,
     history: Table<(HistoryKey, u64), Arc<Json>>,
     saved_plans: Table<PlanHash, Arc<SavedPlan>>,

@@ -44,13 +44,6 @@ impl<K: Ord + Clone, V> Table<K, V> {
         true
     }
 
-    /// Removes some entries.
-    pub(super) fn remove_all(&mut self, keys: &[K]) {
-        for key in keys {
-            self.remove(key);
-        }
-    }
-
     pub(super) fn iter(&self) -> impl Iterator<Item = (&K, &V)> {
         self.map.iter()
     }
@@ -85,6 +78,15 @@ impl<A: Ord + Clone, B: Ord + Clone, V> Table<(A, B), V> {
     pub(super) fn under(&self, first: &A, least: B) -> impl Iterator<Item = (&B, &V)> {
         let of_first = self.map.range((first.clone(), least)..).take_while(move |((a, _), _)| a == first);
         of_first.map(|((_, b), value)| (b, value))
+    }
+
+    /// Removes the entries that [`under`](Self::under) finds, and returns the second parts of their keys.
+    pub(super) fn remove_under(&mut self, first: &A, least: B) -> Vec<B> {
+        let seconds: Vec<B> = self.under(first, least).map(|(second, _)| second.clone()).collect();
+        for second in &seconds {
+            self.remove(&(first.clone(), second.clone()));
+        }
+        seconds
     }
 }
 

@@ -21,3 +21,10 @@ pub use objects::domain_tx;
 pub(crate) use plans::save_plan;
 pub use rows::objects_of;
 pub(crate) use rows::observe;
+
+/// Sorts items, and keeps each once.
+fn distinct<T: Ord>(mut items: Vec<T>) -> Vec<T> {
+    items.sort_unstable();
+    items.dedup();
+    items
+}

@@ -1,5 +1,6 @@
 //! Objects of in-process types: versions, unique keys, links.
 
+use super::distinct;
 use crate::backend::{StoreResult, Tables};
 use crate::{
     AuditRecord, DomainError, DomainTx, Link, ListQuery, NewObject, ObjectChange, ObjectWrite, Page,
@@ -76,19 +77,13 @@ fn with_index(object: &StoredObject, mut links: Vec<Link>) -> Vec<Link> {
     distinct(links)
 }
 
-fn distinct<T: Ord>(mut items: Vec<T>) -> Vec<T> {
-    items.sort_unstable();
-    items.dedup();
-    items
-}
-
 fn ensure_keys_free(tables: &mut dyn Tables, object: &StoredObject, keys: &[UniqueKey]) -> StoreResult<()> {
-    for UniqueKey { key, value } in keys {
-        let wanted = UniqueKey { key: key.clone(), value: value.clone() };
-        if let Some(by) = tables.key_owner(object.project.as_ref(), &object.type_name, &wanted)?
+    for wanted in keys {
+        if let Some(by) = tables.key_owner(object.project.as_ref(), &object.type_name, wanted)?
             && by != object.id
         {
-            return Err(DomainError::KeyTaken { key: wanted.key, value: wanted.value, by }.into());
+            let UniqueKey { key, value } = wanted.clone();
+            return Err(DomainError::KeyTaken { key, value, by }.into());
         }
     }
     Ok(())

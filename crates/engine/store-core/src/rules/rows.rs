@@ -1,5 +1,6 @@
 //! Writes ledger rows, with their revisions, references and observations.
 
+use super::distinct;
 use crate::backend::{RowHead, RowPlacement, StoreResult, Tables, is_going};
 use crate::{Claim, LeaseGuard, Lock, ObservationWrite, OwnedObject, StoreError, TargetAccess, TypeAtTarget};
 use formwork_core_model::{Label, Row, RowId, StackId};
@@ -72,7 +73,7 @@ fn put(tables: &mut dyn Tables, mut row: Row, before: &Before) -> StoreResult<()
         Some(head) => tables.update_row(&row, head.placement(&row))?,
     }
     index_targets(tables, &row, head)?;
-    let to = sorted(&row.references);
+    let to = distinct(row.references.clone());
     if before.references != to || (to.is_empty() && head.is_some_and(|head| head.refers)) {
         tables.set_references(&row.id, &to)?;
     }
@@ -112,10 +113,7 @@ pub fn objects_of(row: &Row) -> Vec<OwnedObject> {
         native_id: native_id.clone(),
         type_name: type_name.clone(),
     });
-    let mut objects: Vec<_> = owned.collect();
-    objects.sort_unstable();
-    objects.dedup();
-    objects
+    distinct(owned.collect())
 }
 
 /// Whether a row that is found by an object has it, or is about to take it over. A claim of an
@@ -159,13 +157,6 @@ fn ensure_unreferenced(tables: &mut dyn Tables, row: &Row, guard: &LeaseGuard) -
     by.retain(|from| access(guard, &from.stack, &from.label).is_none());
     by.truncate(MOST_REFERRERS);
     if by.is_empty() { Ok(()) } else { Err(StoreError::Referenced { row: row.id.clone(), by }) }
-}
-
-fn sorted(references: &[RowId]) -> Vec<RowId> {
-    let mut to = references.to_vec();
-    to.sort_unstable();
-    to.dedup();
-    to
 }
 
 /// Stores the results of reads in their rows, and returns how many it stored. A row is skipped if its stack is leased
