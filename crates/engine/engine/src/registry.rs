@@ -180,6 +180,11 @@ impl Registry {
         Some(provider.not_installed(&provider.chosen_version()))
     }
 
+    /// The plugin that serves a type, or a failure that names the type (INV-17).
+    pub(crate) fn require(&self, type_name: &TypeName) -> Result<Arc<dyn ResourcePlugin>, Failure> {
+        self.plugin(type_name).ok_or_else(|| self.missing(type_name))
+    }
+
     /// The failure for a type that no plugin serves.
     pub(crate) fn missing(&self, type_name: &TypeName) -> Failure {
         let message = self

@@ -286,6 +286,14 @@ pub(crate) fn response_or_error<T>(raw: RawResponse<T>) -> Result<T, QueryError>
     }
 }
 
+/// Unwraps the response to a query, or converts its error to a redacted failure.
+pub(crate) fn response_or_failure<T>(
+    raw: RawResponse<T>,
+    redactor: &OperationRedactor,
+) -> Result<T, Failure> {
+    response_or_error(raw).map_err(|error| error.failure(redactor))
+}
+
 /// Whether properties are nested too deeply to be stored.
 fn too_deep(properties: Option<&Json>) -> bool {
     properties.is_some_and(|properties| depth(properties) > INPUT_DEPTH)

@@ -516,7 +516,7 @@ impl Calls {
 
     /// The plugin that serves a type, or a failure that names the type (INV-17).
     pub(crate) fn plugin(&self, type_name: &TypeName) -> Result<Arc<dyn ResourcePlugin>, Failure> {
-        self.registry.plugin(type_name).ok_or_else(|| self.registry.missing(type_name))
+        self.registry.require(type_name)
     }
 
     pub(crate) fn versions(&self) -> Versions<'_> {

@@ -2,7 +2,7 @@
 //! source.
 
 use crate::calls::Calls;
-use crate::calls::answer::{CallNotMade, QueryError, RawResponse};
+use crate::calls::answer::{CallNotMade, response_or_failure};
 use crate::calls::receipts::{OpenCall, StopMode};
 use crate::private::{send_reads, with_requests};
 use crate::secrets::data::DataSecrecy;
@@ -48,10 +48,8 @@ impl Calls {
         let Some((native_id, prior)) = object else {
             let mut request = DataRequest::new(type_name.clone(), config, properties);
             request.secret_paths = secret_paths;
-            let result = answer(
-                self.bounded(&*plugin, deadline, plugin.read_data(&context, request)).await,
-                &redactor,
-            )?;
+            let response = self.bounded(&*plugin, deadline, plugin.read_data(&context, request)).await;
+            let result = response_or_failure(response, &redactor)?;
             check_no_problems(&result.problems, &redactor)?;
             let secrecy = DataSecrecy {
                 store: &*self.store,
@@ -75,8 +73,8 @@ impl Calls {
         request.secret_paths = secret_paths;
         request.prior_properties = Some(without_secrets(&prior));
         send_reads(&mut request.target_config, self.shown_reads(step));
-        let opinion =
-            answer(self.bounded(&*plugin, deadline, plugin.plan_change(&context, request)).await, &redactor)?;
+        let response = self.bounded(&*plugin, deadline, plugin.plan_change(&context, request)).await;
+        let opinion = response_or_failure(response, &redactor)?;
         check_no_problems(&opinion.problems, &redactor)?;
         let changes = opinion.changes.into_iter().map(|change| change.path).collect();
         Ok(AskAnswer::Opinion { changes, replaces: !opinion.replace_paths.is_empty() })
@@ -103,11 +101,6 @@ impl Calls {
         };
         self.bounded(&*plugin, context.deadline, cancel).await;
     }
-}
-
-/// Unwraps a response, or converts its error to a redacted failure.
-fn answer<T>(raw: RawResponse<T>, redactor: &OperationRedactor) -> Result<T, Failure> {
-    crate::calls::answer::response_or_error(raw).map_err(|error: QueryError| error.failure(redactor))
 }
 
 /// Fails if the provider has reported problems with a step's final values.

@@ -123,7 +123,7 @@ impl Observer {
     /// those that a group hands over.
     async fn ask_one(&self, resolver: &SecretResolver<'_>, question: &Question) -> Result<Opinion, Failure> {
         let Question { type_name, target, .. } = question;
-        let plugin = self.registry.plugin(type_name).ok_or_else(|| self.registry.missing(type_name))?;
+        let plugin = self.registry.require(type_name)?;
         let mut config = resolver.config(&question.stack, target).await?;
         // Settings that are marked themselves are the caller's, and are never used outside the sandbox.
         if question.is_confined && !config.is_confined && is_confinable(&*plugin) {

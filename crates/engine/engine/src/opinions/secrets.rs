@@ -269,11 +269,7 @@ impl<'a> SecretResolver<'a> {
     /// Does the read for [`Self::read_unredacted`], once the provider versions of the secret source's stack are in effect.
     async fn read_as_chosen(&self, secret_source: &SecretSource) -> Result<Arc<Secret<Json>>, Failure> {
         let SecretSource { type_name, native_id, target, stack, .. } = secret_source;
-        let plugin = self
-            .observer
-            .registry
-            .plugin(type_name)
-            .ok_or_else(|| self.observer.registry.missing(type_name))?;
+        let plugin = self.observer.registry.require(type_name)?;
         let private =
             self.private(&*plugin, secret_source.row.as_ref(), type_name, target, native_id).await?;
         let config = if plugin.abilities(type_name).data_source {

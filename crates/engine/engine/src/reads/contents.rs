@@ -1,7 +1,7 @@
 //! Asks a plugin for the contents of the objects that a plan deletes: the other objects that are lost with them.
 //! Also tells it which deletes are part of a replacement.
 
-use crate::calls::answer::{QueryError, RawResponse};
+use crate::calls::answer::response_or_failure;
 use crate::calls::bounded;
 use crate::calls::rate::Share;
 use crate::concurrency::Requester;
@@ -75,13 +75,8 @@ impl Observer {
             CallContext::observing(project.clone(), actor.clone(), self.clock.now().plus(TIMEOUT_MILLIS));
         let fates: Vec<Fate> = objects.iter().map(|object| object.fate).collect();
         let call = plugin.list_contents(&context, ContentsRequest::new(config.for_plugin(plugin), objects));
-        let mut all = match bounded(plugin.namespace(), TIMEOUT_MILLIS, call).await {
-            RawResponse::Answer(Ok(all)) => all,
-            RawResponse::Answer(Err(error)) => {
-                return Err(QueryError::Failed(error).failure(&config.redactor));
-            }
-            RawResponse::Deadline => return Err(QueryError::Deadline.failure(&config.redactor)),
-        };
+        let response = bounded(plugin.namespace(), TIMEOUT_MILLIS, call).await;
+        let mut all = response_or_failure(response, &config.redactor)?;
         // The response is not trusted: check its indices, limit its size and redact its texts.
         for contents in &mut all {
             if fates.get(contents.deleted) != Some(&Fate::Deleted)

@@ -382,11 +382,7 @@ impl DiscoveryRun<'_> {
             self.discovery.unlistable.push(type_name.clone());
             return Ok(());
         }
-        let plugin = self
-            .observer
-            .registry
-            .plugin(type_name)
-            .ok_or_else(|| self.observer.registry.missing(type_name))?;
+        let plugin = self.observer.registry.require(type_name)?;
         if let Some(setting) = self.hints.hidden_by.get(type_name)
             && setting.when.iter().all(|key| self.config.for_plugin(&*plugin).expose()[key] == true)
         {

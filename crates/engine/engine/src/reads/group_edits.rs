@@ -52,8 +52,7 @@ impl Observer {
             || Failure::new(ErrorCode::ValidationFailed, "its plugin cannot edit single objects");
         let group = request.rows.first().ok_or_else(unsupported)?;
         let object = group.current.as_ref().ok_or_else(unsupported)?;
-        let plugin =
-            self.registry.plugin(&group.type_name).ok_or_else(|| self.registry.missing(&group.type_name))?;
+        let plugin = self.registry.require(&group.type_name)?;
         let providers = self.providers(&request.project, &request.actor);
         let configs = self.configs(&providers, &request.rows, &request.targets, &SecretSlots::new()).await;
         let config = configs.get(&(group.stack.clone(), object.target.clone())).cloned();

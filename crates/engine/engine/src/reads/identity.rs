@@ -1,6 +1,6 @@
 //! Asks a plugin for the identities of the objects that some resources have, to find resources that share an object.
 
-use crate::calls::answer::{QueryError, RawResponse};
+use crate::calls::answer::response_or_failure;
 use crate::calls::bounded;
 use crate::reads::observe::Observer;
 use crate::secrets::redact::OperationRedactor;
@@ -30,12 +30,8 @@ impl Observer {
             let deadline = self.clock.now().plus(TIMEOUT_MILLIS);
             let context = CallContext::observing(project.clone(), actor.clone(), deadline);
             let call = plugin.identify_objects(&context, IdentifyRequest::new(batch));
-            let identities = match bounded(plugin.namespace(), TIMEOUT_MILLIS, call).await {
-                RawResponse::Answer(Ok(identities)) => identities,
-                RawResponse::Answer(Err(error)) => return Err(QueryError::Failed(error).failure(&redactor)),
-                RawResponse::Deadline => return Err(QueryError::Deadline.failure(&redactor)),
-            };
-            for mut identity in identities {
+            let response = bounded(plugin.namespace(), TIMEOUT_MILLIS, call).await;
+            for mut identity in response_or_failure(response, &redactor)? {
                 if identity.resource >= count {
                     let message = "the plugin's response is about a resource that was not in the request";
                     return Err(Failure::new(ErrorCode::PluginUnavailable, message));

@@ -77,8 +77,7 @@ impl Observer {
     ) -> Result<Option<ImportedObject>, Failure> {
         let _call = row.current.as_ref().map(|object| progress::call(CallKind::Read, &object.target.name));
         let config = config?;
-        let plugin =
-            self.registry.plugin(&row.type_name).ok_or_else(|| self.registry.missing(&row.type_name))?;
+        let plugin = self.registry.require(&row.type_name)?;
         let mut import = ImportRequest::new(row.type_name.clone(), config.for_plugin(&*plugin), source);
         import.wants_declaration = wants_declaration;
         let context = CallContext {

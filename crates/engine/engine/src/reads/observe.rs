@@ -279,8 +279,7 @@ impl Observer {
         rows: &[Row],
         native_id: &NativeId,
     ) -> Result<Option<Stored>, Failure> {
-        let plugin =
-            self.registry.plugin(&step.type_name).ok_or_else(|| self.registry.missing(&step.type_name))?;
+        let plugin = self.registry.require(&step.type_name)?;
         let timeout = plan.types.get(&step.type_name).map(|pinned| pinned.capabilities.timeout_millis);
         let timeout_millis = timeout.unwrap_or(TIMEOUT_MILLIS);
         let target = target_row(rows.iter(), &step.stack, &step.target.name);

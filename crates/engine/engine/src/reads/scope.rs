@@ -1,7 +1,7 @@
 //! Asks a plugin for the scope of a target.
 
 use crate::Registry;
-use crate::calls::answer::{QueryError, response_or_error};
+use crate::calls::answer::response_or_failure;
 use crate::calls::bounded;
 use crate::calls::rate::Share;
 use crate::concurrency::Requester;
@@ -78,5 +78,5 @@ pub(crate) async fn ask(
 ) -> Result<Scope, Failure> {
     let request = ScopeRequest::new(config.for_plugin(plugin));
     let response = bounded(plugin.namespace(), TIMEOUT_MILLIS, plugin.scope(context, request)).await;
-    response_or_error(response).map_err(|error: QueryError| error.failure(&config.redactor))
+    response_or_failure(response, &config.redactor)
 }

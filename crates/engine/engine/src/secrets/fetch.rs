@@ -130,7 +130,7 @@ impl SecretFetcher<'_> {
         reference: &Ref,
     ) -> Result<Json, Failure> {
         let type_name = &object.type_name;
-        let plugin = self.registry.plugin(type_name).ok_or_else(|| self.registry.missing(type_name))?;
+        let plugin = self.registry.require(type_name)?;
         let config = location.secret_source_config(self).await?;
         self.ensure_expected_place(&*plugin, location, &config, row, reference).await?;
         let request = ReadRequest {

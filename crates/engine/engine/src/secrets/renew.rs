@@ -166,7 +166,7 @@ impl SecretFetcher<'_> {
     async fn read_again(&self, source: &Row, reference: &Ref) -> Result<Secret<Json>, Failure> {
         let object = source.current.as_ref().ok_or_else(|| unusable("it is no longer stored"))?;
         let type_name = &object.type_name;
-        let plugin = self.registry.plugin(type_name).ok_or_else(|| self.registry.missing(type_name))?;
+        let plugin = self.registry.require(type_name)?;
         let further = SecretFetcher { depth: self.depth + 1, ..*self };
         let location = self.locate(source, object).await?;
         let config = location.config(&further, &SecretSlots::new()).await?;
