@@ -6,8 +6,7 @@
 use crate::calls::Calls;
 use crate::calls::rate::Share;
 use crate::concurrency::Requester;
-use crate::reads::{Listing, PAGE_SIZE, QueryClient, TimeLimit};
-use crate::secrets::inject::without_secrets;
+use crate::reads::{Listing, QueryClient, TimeLimit, list_request, read_request};
 use crate::secrets::redact::OperationRedactor;
 use crate::secrets::to_digests::{Secrecy, SecretPlaces};
 use crate::targets::TargetLocation;
@@ -17,7 +16,7 @@ use formwork_core_model::{
 };
 use formwork_engine_core::{ListParameters, LookupCall, LookupResult};
 use formwork_planner::is_seen_as;
-use formwork_plugin::{ListRequest, ReadRequest, ResourcePlugin};
+use formwork_plugin::ResourcePlugin;
 use futures_util::StreamExt as _;
 use futures_util::stream;
 use std::collections::{BTreeMap, BTreeSet};
@@ -198,16 +197,11 @@ impl ObjectSearch<'_> {
 
     /// Lists the type's native ids in the provider's order, under the parent if there is one.
     async fn list(&self) -> Result<Vec<NativeId>, Failure> {
-        let request = ListRequest {
-            resource_type: self.call.type_name.clone(),
-            target_config: self.target_config.clone(),
-            page_token: None,
-            page_size: PAGE_SIZE,
-            list_parameters: match &self.call.list_parameters {
-                ListParameters::Known(parameters) => parameters.clone(),
-                ListParameters::Missing(_) => BTreeMap::new(),
-            },
+        let parameters = match &self.call.list_parameters {
+            ListParameters::Known(parameters) => parameters.clone(),
+            ListParameters::Missing(_) => BTreeMap::new(),
         };
+        let request = list_request(&self.call.type_name, self.target_config.clone(), parameters);
         let mut listing = Listing::default();
         let listed = self.client().list(request, MAX_OBJECTS, self.call.deadline, &mut listing).await;
         listed.map(|()| listing.ids).map_err(|error| error.failure(&self.redactor))
@@ -215,14 +209,8 @@ impl ObjectSearch<'_> {
 
     /// An object's properties; `None` if it is gone.
     async fn read(&self, native_id: &NativeId) -> Result<Option<Stored>, Failure> {
-        let request = ReadRequest {
-            resource_type: self.call.type_name.clone(),
-            native_id: native_id.clone(),
-            target_config: self.target_config.clone(),
-            redact_sensitive: true,
-            // The provider then formats equivalent values as they were sent.
-            prior_properties: Some(without_secrets(&self.call.sent)),
-        };
+        let LookupCall { type_name, sent, .. } = self.call;
+        let request = read_request(type_name, native_id, self.target_config.clone(), Some(sent));
         let shown = self.client().read(&request).await.map_err(|found| found.failure(&self.redactor))?;
         let declared = self.calls.declared(self.call.step);
         let secrecy =

@@ -23,11 +23,12 @@ use crate::concurrency::Requester;
 use crate::private::{self, PendingPrivate};
 use crate::reads::contents::Transition;
 use crate::reads::owning_row::OwningRow;
+use crate::reads::read_request;
 use crate::reads::recent::ReadInputs;
 use crate::run::type_limits::FetchedLimits;
 use crate::secrets::computed::{compute, traces_slot};
 use crate::secrets::fetch::SecretFetcher;
-use crate::secrets::inject::{EmptySlot, fill, without_secrets};
+use crate::secrets::inject::{EmptySlot, fill};
 use crate::secrets::provider_held::SecretSources;
 use crate::secrets::redact::KnownSecrets;
 use crate::secrets::respelled::{SpellingRead, marked_places};
@@ -400,13 +401,8 @@ impl Calls {
             Ok(private) => private,
             Err(not_made) => return ReadAnswer::Failed { code: None, failure: not_made.into_failure() },
         };
-        let request = ReadRequest {
-            resource_type: read.type_name.clone(),
-            native_id: read.native_id.clone(),
-            target_config: self.with_declared_root(read.step, config.for_plugin(&*plugin)),
-            redact_sensitive: true,
-            prior_properties: read.prior.as_ref().map(without_secrets),
-        };
+        let target_config = self.with_declared_root(read.step, config.for_plugin(&*plugin));
+        let request = read_request(&read.type_name, &read.native_id, target_config, read.prior.as_ref());
         let (row, label) = owner.as_ref().map(|owner| (owner.row.clone(), owner.label.clone())).unzip();
         let context = CallContext { step: Some(read.step), row, label, ..self.context(read.deadline) };
         let (raw, refreshed) = match self.read_of_plan(&*plugin, read.step, &request, private.as_ref()) {
@@ -613,11 +609,6 @@ impl Calls {
         let opened = open_row_slots(&*self.store, &self.key, row, |slot| missing.contains(&slot)).await;
         opened.map_err(|error| slot_error(&error))
     }
-}
-
-/// The request for a read that follows a write.
-fn redacted_read(resource_type: TypeName, native_id: NativeId, target_config: Secret<Json>) -> ReadRequest {
-    ReadRequest { resource_type, native_id, target_config, redact_sensitive: true, prior_properties: None }
 }
 
 /// Classifies a failure to open a row's slots as temporary or permanent.

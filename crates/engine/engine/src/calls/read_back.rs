@@ -1,16 +1,15 @@
 //! The read that follows a successful create or update whose response has no properties. Without it, references to
 //! provider-assigned values could not be resolved. Reads also confirm that a plugin has dropped a declared value.
 
+use crate::calls::Calls;
 use crate::calls::rate::Share;
-use crate::calls::{Calls, redacted_read};
-use crate::reads::{QueryClient, TimeLimit};
-use crate::secrets::inject::without_secrets;
+use crate::reads::{QueryClient, TimeLimit, read_request};
 use crate::secrets::respelled::{SpellingRead, WrittenSecrets};
 use crate::secrets::to_digests::Secrecy;
 use formwork_core_model::{IntentKind, Json, NativeId, Object, Path, Row, Secret, Stored, TypeName};
 use formwork_engine_core::adds_properties;
 use formwork_planner::{missing_properties, with_values};
-use formwork_plugin::{CallContext, Private, ReadRequest, ResourcePlugin};
+use formwork_plugin::{CallContext, Private, ResourcePlugin};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -73,8 +72,7 @@ impl ReadBack {
         let AnsweredWrite { calls, plugin, secrecy, .. } = *write;
         if let Some((response, native_id)) = response.as_mut().zip(write.native_id) {
             let spelling_read = || {
-                let request =
-                    redacted_read(self.type_name.clone(), native_id.clone(), write.target_config.clone());
+                let request = read_request(&self.type_name, native_id, write.target_config.clone(), None);
                 SpellingRead { calls, plugin, context: write.context.clone(), request, secrecy }
             };
             // A response that may only repeat the request is completed by a read, which shows the provider's defaults.
@@ -148,13 +146,8 @@ impl ReadBack {
     /// Reads the object. Returns `None` if that fails; the call still counts as successful.
     async fn read(&self, write: &AnsweredWrite<'_>, prior: Option<&Stored>) -> Option<Stored> {
         let AnsweredWrite { calls, plugin, context, private, .. } = *write;
-        let request = ReadRequest {
-            resource_type: self.type_name.clone(),
-            native_id: write.native_id.or(self.native_id.as_ref())?.clone(),
-            target_config: write.target_config.clone(),
-            redact_sensitive: true,
-            prior_properties: prior.map(without_secrets),
-        };
+        let native_id = write.native_id.or(self.native_id.as_ref())?;
+        let request = read_request(&self.type_name, native_id, write.target_config.clone(), prior);
         let client = QueryClient {
             plugin,
             target: calls.target_of(context.step),

@@ -7,6 +7,7 @@ use super::AskRequest;
 use crate::calls::rate::Share;
 use crate::private;
 use crate::reads::observe::Observer;
+use crate::reads::secret_request;
 use crate::secrets::computed::{Computed, evaluate};
 use crate::slots::open_row_slots;
 use crate::targets::{Config, TargetLocation, target_row};
@@ -16,7 +17,7 @@ use formwork_core_model::{
 };
 use formwork_engine_core::select;
 use formwork_planner::{Piece, QuestionTarget, QuestionValue, SecretSource};
-use formwork_plugin::{CallContext, Private, ReadRequest, ResourcePlugin};
+use formwork_plugin::{CallContext, Private, ResourcePlugin};
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
@@ -287,13 +288,7 @@ impl<'a> SecretResolver<'a> {
                 .find(|declared| !is_stored && declared.name == *target);
             self.config(stack, declared.unwrap_or(&stored)).await?
         };
-        let request = ReadRequest {
-            resource_type: type_name.clone(),
-            native_id: native_id.clone(),
-            target_config: config.for_plugin(&*plugin),
-            redact_sensitive: false,
-            prior_properties: None,
-        };
+        let request = secret_request(type_name, native_id, config.for_plugin(&*plugin));
         let client =
             self.observer.client(&*plugin, target, self.context(), self.timeout(type_name), Share::Whole);
         // The provider's error message is dropped, because it may contain the requested secret.

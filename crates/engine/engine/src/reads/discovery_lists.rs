@@ -5,11 +5,11 @@ use crate::calls::rate::Share;
 use crate::progress::{self, CallKind};
 use crate::reads::discover::{DiscoverRequest, Reachability};
 use crate::reads::observe::Observer;
-use crate::reads::{Listing, PAGE_SIZE, QueryClient};
+use crate::reads::{Listing, QueryClient, list_request, read_request};
 use crate::targets::Config;
 use formwork_core_model::provider_work::DISCOVERY_ACTOR;
 use formwork_core_model::{Failure, Json, NativeId, TargetName, Timestamp, TypeName};
-use formwork_plugin::{CallContext, ListRequest, ReadRequest, ResourcePlugin};
+use formwork_plugin::{CallContext, ResourcePlugin};
 use futures_util::{StreamExt as _, stream};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -134,13 +134,7 @@ impl TypeScan<'_> {
         until: Timestamp,
         listing: &mut Listing,
     ) -> Result<(), QueryError> {
-        let request = ListRequest {
-            resource_type: self.type_name.clone(),
-            target_config: self.config.for_plugin(self.plugin),
-            page_token: None,
-            page_size: PAGE_SIZE,
-            list_parameters,
-        };
+        let request = list_request(self.type_name, self.config.for_plugin(self.plugin), list_parameters);
         let listed = self.client().list(request, most, until, listing).await;
         self.reachability = self.reachability.max(match &listed {
             Ok(()) => Reachability::Reachable,
@@ -193,13 +187,7 @@ impl TypeScan<'_> {
     }
 
     async fn read(&self, native_id: &NativeId) -> Result<Option<LiveProperties>, Failure> {
-        let request = ReadRequest {
-            resource_type: self.type_name.clone(),
-            native_id: native_id.clone(),
-            target_config: self.config.for_plugin(self.plugin),
-            redact_sensitive: true,
-            prior_properties: None,
-        };
+        let request = read_request(self.type_name, native_id, self.config.for_plugin(self.plugin), None);
         self.client().read(&request).await.map_err(|error| error.failure(&self.config.redactor))
     }
 

@@ -24,8 +24,11 @@ use crate::calls::answer::{LiveProperties, QueryError, RawResponse, page, read_r
 use crate::calls::bounded;
 use crate::calls::rate::{Rates, Share};
 use crate::concurrency::{CallDescriptor, CallOutcome, Purpose, Requester};
+use crate::secrets::inject::without_secrets;
 use crate::{log, private};
-use formwork_core_model::{Json, NativeId, OperationErrorCode, TargetName, Timestamp, TypeName, sha256_hex};
+use formwork_core_model::{
+    Json, NativeId, OperationErrorCode, Secret, Stored, TargetName, Timestamp, TypeName, sha256_hex,
+};
 use formwork_plugin::{
     CallContext, ListRequest, ListResult, PluginError, Private, ReadRequest, ReadResult, ResourcePlugin,
     WithPrivate,
@@ -38,7 +41,7 @@ use tokio::time::Instant;
 use tracing::Instrument as _;
 
 /// The number of ids requested per page.
-pub(crate) const PAGE_SIZE: u32 = 100;
+const PAGE_SIZE: u32 = 100;
 /// The maximum number of retries after throttling or another temporary failure.
 pub(crate) const MAX_RETRIES: u32 = 3;
 /// The pauses before those retries.
@@ -217,6 +220,41 @@ impl QueryClient<'_> {
             attempt += 1;
         }
     }
+}
+
+/// The request for an object without its secrets. A provider formats equivalent values as `prior` has them.
+pub(crate) fn read_request(
+    type_name: &TypeName,
+    native_id: &NativeId,
+    target_config: Secret<Json>,
+    prior: Option<&Stored>,
+) -> ReadRequest {
+    ReadRequest {
+        resource_type: type_name.clone(),
+        native_id: native_id.clone(),
+        target_config,
+        redact_sensitive: true,
+        prior_properties: prior.map(without_secrets),
+    }
+}
+
+/// The request for an object with its secrets.
+pub(crate) fn secret_request(
+    type_name: &TypeName,
+    native_id: &NativeId,
+    config: Secret<Json>,
+) -> ReadRequest {
+    ReadRequest { redact_sensitive: false, ..read_request(type_name, native_id, config, None) }
+}
+
+/// The request for the first page of a list.
+pub(crate) fn list_request(
+    type_name: &TypeName,
+    target_config: Secret<Json>,
+    list_parameters: BTreeMap<String, Json>,
+) -> ListRequest {
+    let resource_type = type_name.clone();
+    ListRequest { resource_type, target_config, page_token: None, page_size: PAGE_SIZE, list_parameters }
 }
 
 /// The accumulated pages of a list.

@@ -7,9 +7,8 @@ use crate::calls::rate::{Rates, Share};
 use crate::concurrency::Requester;
 use crate::private::FreshPrivate;
 use crate::progress::{self, CallKind};
-use crate::reads::{QueryClient, TimeLimit};
+use crate::reads::{QueryClient, TimeLimit, read_request};
 use crate::secrets::fetch::SecretFetcher;
-use crate::secrets::inject::without_secrets;
 use crate::secrets::redact::OperationRedactor;
 use crate::secrets::to_digests::{Secrecy, SecretPlaces, secret_inputs, secret_places, with_contents};
 use crate::slots::open_row_slots;
@@ -20,7 +19,7 @@ use formwork_core_model::{
     ActorId, ErrorCode, Failure, InstanceKey, NativeId, Object, Observation, OperationErrorCode, Plan,
     ProjectId, Row, RowId, SecretSlots, StackId, Step, Stored, TargetName, TargetRev, TypeCapabilities, same,
 };
-use formwork_plugin::{CallContext, ReadRequest, ResourcePlugin};
+use formwork_plugin::{CallContext, ResourcePlugin};
 use formwork_store_core::Store;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -209,13 +208,8 @@ impl Observer {
         let Some(plugin) = self.registry.plugin(&object.type_name) else {
             return not_queried(row, self.registry.missing(&object.type_name));
         };
-        let request = ReadRequest {
-            resource_type: object.type_name.clone(),
-            native_id: object.native_id.clone(),
-            target_config: Requester::current().with_declared_root(&row.id, config.for_plugin(&*plugin)),
-            redact_sensitive: true,
-            prior_properties: Some(without_secrets(&object.echo)),
-        };
+        let target_config = Requester::current().with_declared_root(&row.id, config.for_plugin(&*plugin));
+        let request = read_request(&object.type_name, &object.native_id, target_config, Some(&object.echo));
         let context = CallContext {
             row: Some(row.id.clone()),
             label: Some(row.label.clone()),
@@ -286,13 +280,8 @@ impl Observer {
         let location = TargetLocation::new(&step.target, target);
         let config =
             location.config(&self.providers(&plan.project, &context.actor), &SecretSlots::new()).await?;
-        let request = ReadRequest {
-            resource_type: step.type_name.clone(),
-            native_id: native_id.clone(),
-            target_config: config.for_plugin(&*plugin),
-            redact_sensitive: true,
-            prior_properties: row.intent.as_ref().map(|intent| without_secrets(&intent.sent)),
-        };
+        let sent = row.intent.as_ref().map(|intent| &intent.sent);
+        let request = read_request(&step.type_name, native_id, config.for_plugin(&*plugin), sent);
         let context = CallContext { label: Some(step.label.clone()), ..context };
         let client = self.client(&*plugin, &step.target.name, context, timeout_millis, Share::Whole);
         let shown = match client.read(&request).await {

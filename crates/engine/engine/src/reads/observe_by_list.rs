@@ -7,14 +7,14 @@
 use crate::ObserveRequest;
 use crate::calls::answer::LiveProperties;
 use crate::progress::{self, CallKind};
-use crate::reads::PAGE_SIZE;
+use crate::reads::list_request;
 use crate::reads::observe::{Observer, is_unchanged};
 use crate::targets::Config;
 use formwork_core_model::reserved::NATIVE_IDS;
 use formwork_core_model::{
     Json, NativeId, Object, Observation, Row, RowId, SecretSlots, TargetName, TypeRules,
 };
-use formwork_plugin::{CallContext, ListRequest};
+use formwork_plugin::CallContext;
 use std::collections::BTreeMap;
 
 /// At most one page is requested for this many objects, so a list that confirms nothing adds few calls.
@@ -98,13 +98,7 @@ impl Observer {
         };
         let client =
             self.client(&*plugin, target, context, rules.capabilities().timeout_millis, request.share);
-        let mut list = ListRequest {
-            resource_type,
-            target_config: config.for_plugin(&*plugin),
-            page_token: None,
-            page_size: PAGE_SIZE,
-            list_parameters: BTreeMap::new(),
-        };
+        let mut list = list_request(&resource_type, config.for_plugin(&*plugin), BTreeMap::new());
         let names_objects = rules.abilities().reads_by_list;
         if names_objects {
             let ids = batch.keys().map(|id| Json::from(id.as_str()));

@@ -5,6 +5,7 @@ use crate::calls::answer::RawResponse;
 use crate::calls::bounded;
 use crate::calls::rate::{Rates, Share};
 use crate::concurrency::Requester;
+use crate::reads::secret_request;
 use crate::targets::{Config, TargetLocation, target_row};
 use crate::versions::Versions;
 use crate::{Clock, Misplaced, Registry, ScopeRecord, Standing};
@@ -12,7 +13,7 @@ use formwork_core_model::{
     ActorId, ErrorCode, Failure, InstanceKey, Json, Object, Path, ProjectId, Ref, RefPath, Row, RowId,
     Secret, Stored, StoredLeaf, TargetRev, omits_secret, target_stack,
 };
-use formwork_plugin::{CallContext, OperationErrorCode, ReadRequest, ResourcePlugin};
+use formwork_plugin::{CallContext, OperationErrorCode, ResourcePlugin};
 use formwork_rules::Law;
 use formwork_store_core::{Store, StoreError};
 
@@ -133,13 +134,7 @@ impl SecretFetcher<'_> {
         let plugin = self.registry.require(type_name)?;
         let config = location.secret_source_config(self).await?;
         self.ensure_expected_place(&*plugin, location, &config, row, reference).await?;
-        let request = ReadRequest {
-            resource_type: type_name.clone(),
-            native_id: object.native_id.clone(),
-            target_config: config.for_plugin(&*plugin),
-            redact_sensitive: false,
-            prior_properties: None,
-        };
+        let request = secret_request(type_name, &object.native_id, config.for_plugin(&*plugin));
         let mut private = None;
         if plugin.abilities(type_name).keeps_private() {
             let stored = crate::private::stored(self.store, self.key, &row.id, type_name, &object.native_id);

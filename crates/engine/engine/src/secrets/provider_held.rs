@@ -4,13 +4,13 @@
 use crate::calls::Calls;
 use crate::calls::answer::{CallNotMade, RawResponse};
 use crate::calls::rate::Share;
+use crate::reads::secret_request;
 use crate::slots::open_row_slots;
 use crate::targets::TargetLocation;
 use formwork_core_model::{
     ErrorCode, Failure, Json, OperationErrorCode, Secret, SecretSlots, SlotId, StackId, TargetRev, Timestamp,
 };
 use formwork_engine_core::{Call, CallKind, SecretFill, SecretOutput, SecretPiece, select};
-use formwork_plugin::ReadRequest;
 
 /// The targets of the objects whose secrets a call needs.
 #[derive(Debug, Default)]
@@ -95,13 +95,7 @@ impl Calls {
         let plugin = self.plugin(&output.type_name).map_err(CallNotMade::Refused)?;
         let location = sources.location(output).ok_or_else(|| refused(output, "its target is unknown"))?;
         let target_config = self.target_config(&*plugin, location).await.map_err(CallNotMade::Refused)?;
-        let request = ReadRequest {
-            resource_type: output.type_name.clone(),
-            native_id: output.native_id.clone(),
-            target_config,
-            redact_sensitive: false,
-            prior_properties: None,
-        };
+        let request = secret_request(&output.type_name, &output.native_id, target_config);
         let private = self.private_of(&*plugin, &output.row, &output.type_name, &output.native_id).await?;
         self.rates.bucket(&*plugin).acquire(Share::Whole).await;
         let context = self.context(not_after);
