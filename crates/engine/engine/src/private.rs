@@ -43,11 +43,18 @@ pub(crate) fn send_reads(config: &mut Secret<Json>, reads: Option<&Secret<Json>>
 }
 
 /// Adds requests to the configuration of a group's target.
-pub(crate) fn with_requests(config: Secret<Json>, requested: Option<&Requested>) -> Secret<Json> {
-    let Some(requested) = requested else { return config };
-    let mut members = config.expose().as_object().cloned().unwrap_or_default();
-    members.insert(REQUESTED.to_owned(), serde_json::json!(requested));
-    Secret::new(members.into())
+pub(crate) fn with_requests(mut config: Secret<Json>, requested: Option<&Requested>) -> Secret<Json> {
+    if let Some(requested) = requested {
+        set_member(&mut config, REQUESTED, serde_json::json!(requested));
+    }
+    config
+}
+
+/// Sets a reserved member of a configuration or of properties.
+pub(crate) fn set_member(object: &mut Secret<Json>, name: &str, value: Json) {
+    let mut members = object.expose().as_object().cloned().unwrap_or_default();
+    members.insert(name.to_owned(), value);
+    *object = Secret::new(members.into());
 }
 
 /// The object that a step adds to its row without a call that would return private bytes.

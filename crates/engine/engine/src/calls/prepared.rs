@@ -1,6 +1,6 @@
 //! A call to a plugin, with its secrets filled in.
 
-use crate::private::{send_reads, with_requests};
+use crate::private::{send_reads, set_member, with_requests};
 use crate::reads::contents::Transition;
 use crate::secrets::redact::OperationRedactor;
 use crate::secrets::to_digests::SecretPlaces;
@@ -29,22 +29,17 @@ pub(crate) struct Prepared {
 impl Prepared {
     /// Adds a reserved member to the properties of a create or an update.
     pub(crate) fn tell(&mut self, name: &str, value: Json) {
-        let (Request::Create(CreateRequest { properties, .. })
-        | Request::Update(UpdateRequest { desired_properties: properties, .. })) = &mut self.request
-        else {
-            return;
-        };
-        let mut members = properties.expose().as_object().cloned().unwrap_or_default();
-        members.insert(name.to_owned(), value);
-        *properties = Secret::new(members.into());
+        if let Request::Create(CreateRequest { properties, .. })
+        | Request::Update(UpdateRequest { desired_properties: properties, .. }) = &mut self.request
+        {
+            set_member(properties, name, value);
+        }
     }
 
     /// Tells a delete to run no hooks.
     pub(crate) fn leave_objects(&mut self) {
         if let Request::Delete(DeleteRequest { target_config, .. }) = &mut self.request {
-            let mut members = target_config.expose().as_object().cloned().unwrap_or_default();
-            members.insert(LEAVES_OBJECTS.to_owned(), true.into());
-            *target_config = Secret::new(members.into());
+            set_member(target_config, LEAVES_OBJECTS, true.into());
         }
     }
 
@@ -54,9 +49,7 @@ impl Prepared {
         | Request::Update(UpdateRequest { target_config, .. })
         | Request::Delete(DeleteRequest { target_config, .. }) = &mut self.request
         {
-            let mut members = target_config.expose().as_object().cloned().unwrap_or_default();
-            members.insert(UNDO.to_owned(), response);
-            *target_config = Secret::new(members.into());
+            set_member(target_config, UNDO, response);
         }
     }
 

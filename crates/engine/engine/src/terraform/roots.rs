@@ -4,7 +4,7 @@
 //! carry the declaration that the request has. Without one, the plugin runs the stored code.
 
 use crate::concurrency::Requester;
-use crate::private::{send_reads, with_requests};
+use crate::private::{send_reads, set_member, with_requests};
 use formwork_core_model::group::{EphemeralValues, Requested, is_root};
 use formwork_core_model::reserved::DECLARED;
 use formwork_core_model::{
@@ -76,9 +76,8 @@ impl DeclaredRoot {
     pub(crate) fn add_to(&self, config: Secret<Json>) -> Secret<Json> {
         let mut config = with_requests(config, self.requested.as_ref());
         send_reads(&mut config, self.reads.as_ref());
-        let mut members = config.expose().as_object().cloned().unwrap_or_default();
-        members.insert(DECLARED.to_owned(), self.call.expose().clone());
-        Secret::new(members.into())
+        set_member(&mut config, DECLARED, self.call.expose().clone());
+        config
     }
 }
 
