@@ -132,10 +132,9 @@ impl Observer {
                 CallContext { deadline: self.clock.now().plus(scope::TIMEOUT_MILLIS), ..resolver.context() };
             check_place_when_confined(&*plugin, &context, &config).await?;
         }
-        let opened = resolver.open(&question.properties).await?;
+        let (opened, mut known) = resolver.open(&question.properties).await?;
         let row = question.properties.row.as_ref();
         // The redactor must know every secret that the answer could quote: declared, of the target, or sent earlier.
-        let mut known = opened.secrets.clone();
         known.extend(config.secrets.clone());
         if question.object.is_some() {
             known.extend(resolver.sent_secrets(row).await?);

@@ -9,11 +9,12 @@ use crate::private;
 use crate::reads::observe::Observer;
 use crate::reads::secret_request;
 use crate::secrets::computed::{Computed, evaluate};
+use crate::secrets::inject::FilledProperties;
 use crate::slots::open_row_slots;
 use crate::targets::{Config, TargetLocation, target_row};
 use formwork_core_model::{
-    Digest, ErrorCode, Failure, Formula, Json, NativeId, Operand, Path, PlannedLeaf, Row, RowId, Secret,
-    SecretSlots, SlotId, StackId, TargetName, TargetRev, Tree, TypeName, as_text,
+    Digest, ErrorCode, Failure, Formula, Json, NativeId, Operand, PlannedLeaf, Row, RowId, Secret,
+    SecretSlots, SlotId, StackId, TargetName, TargetRev, TypeName, as_text,
 };
 use formwork_engine_core::select;
 use formwork_planner::{Piece, QuestionTarget, QuestionValue, SecretSource};
@@ -22,22 +23,12 @@ use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use std::collections::HashMap;
-use std::convert::Infallible;
 use std::hash::Hash;
 use std::sync::Arc;
 use tokio::sync::OnceCell;
 
 /// The timeout of one call if the type is unknown, in milliseconds.
 const TIMEOUT_MILLIS: u64 = 60_000;
-
-/// Properties with their secrets in plaintext.
-pub(super) struct OpenedProperties {
-    pub(super) value: Secret<Json>,
-    pub(super) unknown_paths: Vec<Path>,
-    pub(super) secret_paths: Vec<Path>,
-    /// The secrets, and the secrets that they are built from.
-    pub(super) secrets: SecretSlots,
-}
 
 type Cell<V> = Arc<OnceCell<Result<V, Failure>>>;
 
@@ -96,7 +87,7 @@ impl<'a> SecretResolver<'a> {
     ) -> BoxFuture<'s, Result<Config, Failure>> {
         let work = async move {
             if let Some(declared) = &target.declared {
-                let OpenedProperties { value, secrets, .. } = self.open(declared).await?;
+                let (FilledProperties { value, .. }, secrets) = self.open(declared).await?;
                 return Ok(Config::new(&target.name, value.into_exposed(), secrets));
             }
             let row = target_row(self.targets.iter().copied(), stack, &target.name);
@@ -141,8 +132,12 @@ impl<'a> SecretResolver<'a> {
             .map_err(|error| error.failure())
     }
 
-    /// Fills in the properties' secrets. A secret whose plaintext is unavailable counts as unknown.
-    pub(super) async fn open(&self, value: &QuestionValue) -> Result<OpenedProperties, Failure> {
+    /// Fills in the properties' secrets. A secret whose plaintext is unavailable counts as unknown. Also returns the
+    /// secrets, and those that they are built from.
+    pub(super) async fn open(
+        &self,
+        value: &QuestionValue,
+    ) -> Result<(FilledProperties, SecretSlots), Failure> {
         // The plan has only the digests of secrets. Find the plaintext of each, in the question or else in the row.
         let mut digests: Vec<Digest> = Vec::new();
         value.planned.for_each_leaf(&mut |_, leaf| {
@@ -162,25 +157,7 @@ impl<'a> SecretResolver<'a> {
                 (None, None) => {}
             }
         }
-        // Put the plaintexts in place. A value without one becomes null, and its path is reported as unknown.
-        let mut unknown_paths = Vec::new();
-        let mut secret_paths = Vec::new();
-        let Ok(filled) = value.planned.try_map::<Infallible, Infallible>(&mut |path, leaf| {
-            let known = match leaf {
-                PlannedLeaf::Secret(digest) | PlannedLeaf::Kept(digest) => {
-                    secrets.get(&SlotId::new(digest.short()))
-                }
-                PlannedLeaf::Unknown { .. } => None,
-            };
-            if known.is_some() {
-                secret_paths.push(path.clone());
-            } else {
-                unknown_paths.push(path.clone());
-            }
-            Ok(Some(Tree::Plain(known.map_or_default(|secret| secret.expose().clone()))))
-        });
-        let value = Secret::new(filled.and_then(Tree::into_plain).unwrap_or_default());
-        Ok(OpenedProperties { value, unknown_paths, secret_paths, secrets })
+        Ok((FilledProperties::from_slots(&value.planned, &secrets), secrets))
     }
 
     /// Joins a secret from its pieces. Pieces from other resources are added to `secrets`, so that they are also

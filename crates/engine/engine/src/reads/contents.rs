@@ -7,13 +7,12 @@ use crate::calls::rate::Share;
 use crate::concurrency::Requester;
 use crate::reads::observe::Observer;
 use crate::reads::scope::Endpoint;
-use crate::secrets::inject::without_secrets;
+use crate::secrets::inject::{FilledProperties, without_secrets};
 use crate::targets::TargetLocation;
 use formwork_core_model::{
-    Action, ActorId, ErrorCode, Failure, Json, Plan, Planned, ProjectId, Step, Stored, Tree,
+    Action, ActorId, ErrorCode, Failure, Json, Plan, Planned, ProjectId, Step, Stored,
 };
 use formwork_plugin::{CallContext, Contents, ContentsRequest, Fate, ManagedObject, ResourcePlugin};
-use std::convert::Infallible;
 
 /// How long a plugin may take for all the deletes at one target, in milliseconds.
 const TIMEOUT_MILLIS: u64 = 60_000;
@@ -34,13 +33,8 @@ pub struct Transition {
 impl Transition {
     /// The transition from stored properties to planned ones.
     pub fn new(prior: Option<&Stored>, desired: Option<&Planned>) -> Self {
-        let known = |planned: &Planned| {
-            let Ok(known) =
-                planned.try_map::<Infallible, Infallible>(&mut |_, _| Ok(Some(Tree::Plain(Json::Null))));
-            known.and_then(Tree::into_plain)
-        };
-        let prior = prior.map_or_default(without_secrets);
-        Self { prior, desired: desired.and_then(known).unwrap_or_default() }
+        let known = |planned| FilledProperties::new(planned, |_, _| None).value.into_exposed();
+        Self { prior: prior.map_or_default(without_secrets), desired: desired.map_or_default(known) }
     }
 
     /// The transition of a delete that a replacement of the same type and target follows.

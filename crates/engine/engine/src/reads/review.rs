@@ -4,7 +4,7 @@ use crate::calls::answer::RawResponse;
 use crate::calls::bounded;
 use crate::concurrency::Requester;
 use crate::reads::observe::Observer;
-use crate::secrets::inject::without_secrets;
+use crate::secrets::inject::{FilledProperties, without_secrets};
 use crate::secrets::redact::OperationRedactor;
 use crate::targets::Config;
 use formwork_core_model::{
@@ -15,7 +15,6 @@ use formwork_planner::IgnoredChanges;
 use formwork_plugin::{CallContext, ChangeKind, Review, ReviewRequest};
 use futures_util::future::join_all;
 use std::collections::{BTreeMap, HashMap};
-use std::convert::Infallible;
 
 /// The number of concurrent reviews. They are not rate-limited, because most plugins answer without calling their
 /// provider.
@@ -111,18 +110,15 @@ impl<'a> ReviewedChange<'a> {
 
 /// Adds the planned properties to a request, with the secrets whose plaintexts the plan has.
 fn set_desired(request: &mut ReviewRequest, after: &Planned, inputs: Option<&Inputs>, secrets: &SecretSlots) {
-    let Ok(desired) = after.try_map::<Infallible, Infallible>(&mut |path, _| {
-        let known = match inputs.and_then(|inputs| inputs.at(path)) {
-            Some(Tree::Leaf(InputLeaf::Secret { slot, .. })) => {
-                secrets.get(&slot).map(|secret| secret.expose().clone())
-            }
-            other => other.and_then(Tree::into_plain),
-        };
-        let paths = if known.is_some() { &mut request.secret_paths } else { &mut request.unknown_paths };
-        paths.push(path.clone());
-        Ok(Some(Tree::Plain(known.unwrap_or_default())))
+    let desired = FilledProperties::new(after, |path, _| match inputs?.at(path)? {
+        Tree::Leaf(InputLeaf::Secret { slot, .. }) => {
+            secrets.get(&slot).map(|secret| secret.expose().clone())
+        }
+        other => other.into_plain(),
     });
-    request.desired_properties = desired.and_then(Tree::into_plain).map(Secret::new);
+    request.secret_paths = desired.secret_paths;
+    request.unknown_paths = desired.unknown_paths;
+    request.desired_properties = Some(desired.value);
 }
 
 impl Observer {

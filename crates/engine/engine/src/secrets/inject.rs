@@ -1,7 +1,9 @@
 //! Fills the secret slots of a request just before it is sent, and removes secrets from the prior properties that are
 //! sent with it.
 
-use formwork_core_model::{Json, Path, Secret, Segment, SlotId, Stored, StoredLeaf, as_text};
+use formwork_core_model::{
+    Json, Path, Planned, PlannedLeaf, Secret, SecretSlots, Segment, SlotId, Stored, StoredLeaf, Tree, as_text,
+};
 use formwork_engine_core::{SecretFill, SecretPiece};
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -21,18 +23,17 @@ pub(crate) fn fill<'a>(
     for fill in fills {
         values.insert(&fill.path, join(&fill.pieces, plaintext)?);
     }
-    let filled: Result<_, Infallible> = stored.try_map::<Infallible, _>(&mut |path, leaf| {
+    let Ok(filled) = stored.try_map::<Infallible, Infallible>(&mut |path, leaf| {
         Ok(match leaf {
             StoredLeaf::Resolved { sent, .. } => {
-                Some(formwork_core_model::Tree::Plain(values.remove(path).unwrap_or_else(|| sent.clone())))
+                Some(Tree::Plain(values.remove(path).unwrap_or_else(|| sent.clone())))
             }
             StoredLeaf::Sealed { .. } | StoredLeaf::Digest(_) | StoredLeaf::Held { .. } => {
-                values.remove(path).map(formwork_core_model::Tree::Plain)
+                values.remove(path).map(Tree::Plain)
             }
         })
     });
-    let Ok(filled) = filled;
-    let mut filled = filled.and_then(formwork_core_model::Tree::into_plain).unwrap_or_default();
+    let mut filled = filled.and_then(Tree::into_plain).unwrap_or_default();
     // The remaining fills have no leaf in the stored form.
     for (path, value) in values {
         put(&mut filled, path, value);
@@ -42,14 +43,46 @@ pub(crate) fn fill<'a>(
 
 /// Returns the value without its secrets, for use as prior properties.
 pub(crate) fn without_secrets(stored: &Stored) -> Json {
-    let plain: Result<_, Infallible> = stored.try_map::<Infallible, _>(&mut |_, leaf| {
+    let Ok(plain) = stored.try_map::<Infallible, Infallible>(&mut |_, leaf| {
         Ok(match leaf {
-            StoredLeaf::Resolved { sent, .. } => Some(formwork_core_model::Tree::Plain(sent.clone())),
+            StoredLeaf::Resolved { sent, .. } => Some(Tree::Plain(sent.clone())),
             StoredLeaf::Sealed { .. } | StoredLeaf::Digest(_) | StoredLeaf::Held { .. } => None,
         })
     });
-    let Ok(plain) = plain;
-    plain.and_then(formwork_core_model::Tree::into_plain).unwrap_or_default()
+    plain.and_then(Tree::into_plain).unwrap_or_default()
+}
+
+/// Planned properties with their secrets in plaintext, and null for each value that is not known.
+pub(crate) struct FilledProperties {
+    pub(crate) value: Secret<Json>,
+    pub(crate) unknown_paths: Vec<Path>,
+    pub(crate) secret_paths: Vec<Path>,
+}
+
+impl FilledProperties {
+    /// Gives each secret or unknown value the plaintext that `find` has for it.
+    pub(crate) fn new(planned: &Planned, find: impl Fn(&Path, &PlannedLeaf) -> Option<Json>) -> Self {
+        let mut unknown_paths = Vec::new();
+        let mut secret_paths = Vec::new();
+        let Ok(filled) = planned.try_map::<Infallible, Infallible>(&mut |path, leaf| {
+            let known = find(path, leaf);
+            let paths = if known.is_some() { &mut secret_paths } else { &mut unknown_paths };
+            paths.push(path.clone());
+            Ok(Some(Tree::Plain(known.unwrap_or_default())))
+        });
+        let value = Secret::new(filled.and_then(Tree::into_plain).unwrap_or_default());
+        Self { value, unknown_paths, secret_paths }
+    }
+
+    /// Takes the plaintexts from the slots that are named after their digests.
+    pub(crate) fn from_slots(planned: &Planned, slots: &SecretSlots) -> Self {
+        Self::new(planned, |_, leaf| match leaf {
+            PlannedLeaf::Secret(digest) | PlannedLeaf::Kept(digest) => {
+                Some(slots.get(&SlotId::new(digest.short()))?.expose().clone())
+            }
+            PlannedLeaf::Unknown { .. } => None,
+        })
+    }
 }
 
 /// Builds a secret from its pieces. A single slot keeps its JSON type; anything else is concatenated to a string.

@@ -5,17 +5,15 @@
 
 use crate::concurrency::Requester;
 use crate::private::{send_reads, set_member, with_requests};
+use crate::secrets::inject::FilledProperties;
 use formwork_core_model::group::{EphemeralValues, Requested, is_root};
 use formwork_core_model::reserved::DECLARED;
-use formwork_core_model::{
-    Action, Json, Path, PlanAttachments, PlannedLeaf, RowId, Secret, SecretSlots, SlotId, Step, Tree,
-};
+use formwork_core_model::{Action, Json, Path, PlanAttachments, RowId, Secret, SecretSlots, Step};
 use formwork_planner::{GroupReads, Question};
 use formwork_plugin::PlanChangeRequest;
 use parking_lot::Mutex;
 use serde_json::json;
 use std::collections::HashMap;
-use std::convert::Infallible;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 static NEXT_PLANNING: AtomicU64 = AtomicU64::new(1);
@@ -53,23 +51,12 @@ impl DeclaredRoot {
     pub fn of_step(step: &Step, secrets: &SecretSlots, attachments: &PlanAttachments) -> Option<Self> {
         let declares = matches!(step.action, Action::Update | Action::Replace | Action::Record);
         let after = step.after.as_ref().filter(|after| declares && is_root(&step.type_name, after))?;
-        let mut unknown = Vec::new();
-        let mut secret = Vec::new();
-        let Ok(filled) = after.try_map::<Infallible, Infallible>(&mut |path, leaf| {
-            let known = match leaf {
-                PlannedLeaf::Secret(digest) | PlannedLeaf::Kept(digest) => {
-                    secrets.get(&SlotId::new(digest.short()))
-                }
-                PlannedLeaf::Unknown { .. } => None,
-            };
-            let paths = if known.is_some() { &mut secret } else { &mut unknown };
-            paths.push(path.clone());
-            Ok(Some(Tree::Plain(known.map_or_default(|value| value.expose().clone()))))
-        });
+        let FilledProperties { value, unknown_paths, secret_paths } =
+            FilledProperties::from_slots(after, secrets);
         let reads =
             attachments.group_reads.get(&(step.stack.clone(), step.type_name.clone(), step.label.clone()));
-        let properties = filled.and_then(Tree::into_plain)?;
-        Some(Self::planned(&properties, [&unknown, &secret], attachments.requested.get(&step.id), reads))
+        let requested = attachments.requested.get(&step.id);
+        Some(Self::planned(value.expose(), [&unknown_paths, &secret_paths], requested, reads))
     }
 
     /// Adds it to the configuration of the root's target.
