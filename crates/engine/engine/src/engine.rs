@@ -2,7 +2,6 @@
 //!
 //! It is also the entry point for calls to plugins that change nothing, such as reads, imports and discovery.
 
-use crate::calls::rate::Rates;
 use crate::concurrency::Requester;
 use crate::owners::{Asker, OwnerSearch, Reach};
 use crate::reads::discover::{DiscoverRequest, Discoveries};
@@ -50,8 +49,7 @@ impl Engine {
         hooks: Arc<dyn Hooks>,
         options: EngineOptions,
     ) -> Arc<Self> {
-        let rates = Arc::new(Rates::new(Arc::clone(&registry)));
-        Arc::new(Self { shared: Arc::new(Shared::new(store, registry, rates, key, clock, hooks, options)) })
+        Arc::new(Self { shared: Arc::new(Shared::new(store, registry, key, clock, hooks, options)) })
     }
 
     /// Begins an operation. Once this returns, the operation is durable and runs independently of the caller.
@@ -204,9 +202,9 @@ impl Engine {
             None => PreviousOwner::Expired,
         };
         match load(shared, id, guard, asked_at, previous_owner, &resumption).await {
-            Ok((driver, plan)) => {
+            Ok(driver) => {
                 tracing::info!(operation = %id, "recovered");
-                Ok(Some(spawn(shared, RunPermit::force(shared, id.clone()), plan, driver, resumption)))
+                Ok(Some(spawn(shared, RunPermit::force(shared, id.clone()), driver, resumption)))
             }
             Err(LoadError::Store(error)) => Err(error),
             Err(error) => {
@@ -275,9 +273,8 @@ impl Engine {
         decided: BTreeMap<StepId, Option<NativeId>>,
     ) -> BoxFuture<'a, Result<(), BeginError>> {
         Box::pin(async move {
-            let context =
-                CallContext::observing(plan.project.clone(), actor.clone(), self.shared.clock.now());
-            decisions::read(&self.observer(), plan, rows, &context, decided).await.map(drop)
+            let observer = self.observer(&plan.project, actor);
+            decisions::read(&observer, plan, rows, &observer.context(0), decided).await.map(drop)
         })
     }
 
@@ -292,7 +289,8 @@ impl Engine {
     /// Reads the rows' objects, in parallel and within the rate and time limits. Rows without an object and types
     /// that cannot be read are skipped. A missing plugin or a failed read gives [`Observation::Failed`].
     pub fn observe(&self, request: ObserveRequest) -> BoxFuture<'_, BTreeMap<RowId, Observation>> {
-        Box::pin(async move { self.observer().observe_current(request).await })
+        let observer = self.observer(&request.project, &request.actor);
+        Box::pin(async move { observer.observe_current(request).await })
     }
 
     /// Like [`observe`](Self::observe), but also collects the reads' private bytes in `fresh`, for a plan.
@@ -301,9 +299,9 @@ impl Engine {
         request: ObserveRequest,
         fresh: &'a Arc<crate::FreshPrivate>,
     ) -> BoxFuture<'a, BTreeMap<RowId, Observation>> {
-        Box::pin(async move {
-            Observer { fresh: Some(Arc::clone(fresh)), ..self.observer() }.observe_current(request).await
-        })
+        let observer = self.observer(&request.project, &request.actor);
+        let observer = Observer { fresh: Some(Arc::clone(fresh)), ..observer };
+        Box::pin(async move { observer.observe_current(request).await })
     }
 
     /// Asks providers the planner's questions, in parallel and within the rate and time limits. Nothing is changed
@@ -312,7 +310,7 @@ impl Engine {
         &'a self,
         request: crate::AskRequest<'a>,
     ) -> BoxFuture<'a, Vec<(formwork_planner::QuestionKey, formwork_planner::Opinion)>> {
-        Box::pin(async move { self.observer().ask(request).await })
+        Box::pin(async move { self.observer(request.project, request.actor).ask(request).await })
     }
 
     /// Reads the rows' objects at `endpoint` instead of at their own targets. The reads' private bytes are
@@ -323,7 +321,8 @@ impl Engine {
         endpoint: &'a Endpoint,
         fresh: Option<Arc<crate::FreshPrivate>>,
     ) -> BoxFuture<'a, BTreeMap<RowId, Observation>> {
-        Box::pin(read_at(Observer { fresh, ..self.observer() }, request, endpoint))
+        let observer = self.observer(&request.project, &request.actor);
+        Box::pin(read_at(Observer { fresh, ..observer }, request, endpoint))
     }
 
     /// [`observe_at`](Self::observe_at), to find out whether the objects are at `endpoint` too. One that its plugin knows
@@ -334,7 +333,8 @@ impl Engine {
         endpoint: &'a Endpoint,
         fresh: Option<Arc<crate::FreshPrivate>>,
     ) -> BoxFuture<'a, BTreeMap<RowId, Observation>> {
-        Box::pin(read_at(Observer { fresh, is_locating: true, ..self.observer() }, request, endpoint))
+        let observer = self.observer(&request.project, &request.actor);
+        Box::pin(read_at(Observer { fresh, is_locating: true, ..observer }, request, endpoint))
     }
 
     /// The value of a reference to a row's secret, from the ledger or else from its provider.
@@ -348,7 +348,7 @@ impl Engine {
         row: &'a RowId,
         reference: &'a formwork_core_model::Ref,
     ) -> BoxFuture<'a, Result<formwork_core_model::Secret<formwork_core_model::Json>, Failure>> {
-        Box::pin(async move { self.observer().providers(project, actor).secret_of(row, reference).await })
+        Box::pin(async move { self.observer(project, actor).secret_of(row, reference).await })
     }
 
     /// Those of the `wanted` secrets that a row stores, or that a read of its object returns.
@@ -362,7 +362,7 @@ impl Engine {
         'a,
         Vec<(formwork_core_model::Digest, formwork_core_model::Secret<formwork_core_model::Json>)>,
     > {
-        Box::pin(async move { self.observer().providers(project, actor).sent_secrets(row, wanted).await })
+        Box::pin(async move { self.observer(project, actor).sent_secrets(row, wanted).await })
     }
 
     /// Decrypts a row's secrets and private bytes. No plugin is called.
@@ -370,10 +370,7 @@ impl Engine {
     /// # Errors
     /// They cannot be read or decrypted.
     pub fn open_row<'a>(&'a self, row: &'a Row) -> BoxFuture<'a, Result<crate::OpenedRow, Failure>> {
-        Box::pin(async move {
-            let opened = crate::opened_row::open(&*self.shared.store, &self.shared.key, row).await;
-            opened.map_err(|error| error.failure())
-        })
+        Box::pin(crate::opened_row::open(&self.shared, row))
     }
 
     /// The scope of a target; empty if its plugin reports none or is not installed.
@@ -387,7 +384,7 @@ impl Engine {
         target: &'a Endpoint,
     ) -> BoxFuture<'a, Result<Scope, Failure>> {
         Box::pin(async move {
-            let scope = self.observer().scope(project, actor, target, Share::Whole).await;
+            let scope = self.observer(project, actor).scope(target, Share::Whole).await;
             let scope = scope.transpose()?.filter(|scope| TargetAddress::in_scope(scope.as_str()).is_none());
             Ok(scope.unwrap_or_default())
         })
@@ -405,12 +402,10 @@ impl Engine {
         borrower: Option<&'a formwork_core_model::TypeName>,
     ) -> BoxFuture<'a, Standing> {
         Box::pin(async move {
-            let observer = self.observer();
-            let scope = match borrower.and_then(|type_name| observer.registry.plugin(type_name)) {
-                Some(plugin) => {
-                    Some(observer.scope_from(&*plugin, project, actor, target, Share::Whole).await)
-                }
-                None => observer.scope(project, actor, target, Share::Whole).await,
+            let observer = self.observer(project, actor);
+            let scope = match borrower.and_then(|type_name| observer.shared.registry.plugin(type_name)) {
+                Some(plugin) => Some(observer.scope_from(&*plugin, target, Share::Whole).await),
+                None => observer.scope(target, Share::Whole).await,
             };
             let asked = scope.zip(target.row.current.as_ref());
             asked.map_or(Standing::Same, |(now, object)| record.compare(now, &object.sent))
@@ -422,7 +417,7 @@ impl Engine {
         &'a self,
         request: &'a ObserveRequest,
     ) -> BoxFuture<'a, BTreeMap<TargetName, Misplaced>> {
-        Box::pin(async move { self.observer().misplaced(request).await })
+        Box::pin(async move { self.observer(&request.project, &request.actor).misplaced(request).await })
     }
 
     /// Asks a plugin which objects go with the deleted ones among `objects`.
@@ -437,7 +432,7 @@ impl Engine {
         target: &'a Endpoint,
         objects: Vec<formwork_plugin::ManagedObject>,
     ) -> BoxFuture<'a, Result<Vec<formwork_plugin::Contents>, Failure>> {
-        Box::pin(async move { self.observer().contents(project, actor, plugin, target, objects).await })
+        Box::pin(async move { self.observer(project, actor).contents(plugin, target, objects).await })
     }
 
     /// Asks the plugin of some groups for the identities of the objects that these resources have.
@@ -451,12 +446,12 @@ impl Engine {
         plugin: &'a dyn formwork_plugin::ResourcePlugin,
         resources: Vec<formwork_plugin::ResourceProperties>,
     ) -> BoxFuture<'a, Result<Vec<formwork_plugin::ObjectIdentity>, Failure>> {
-        Box::pin(async move { self.observer().identities(project, actor, plugin, resources).await })
+        Box::pin(async move { self.observer(project, actor).identities(plugin, resources).await })
     }
 
     /// Prepares the searches for other rows that have the objects which a plan deletes.
     pub fn owner_search(&self, plan: Arc<Plan>, actor: ActorId, reach: Reach) -> OwnerSearch {
-        owner_search(&self.shared, plan, actor, Asker::Plan(reach))
+        OwnerSearch::new(&self.shared, plan, actor, Asker::Plan(reach))
     }
 
     /// Asks plugins about the steps that change their objects. Returns the reviews that have a warning or a rejection.
@@ -464,7 +459,7 @@ impl Engine {
         &'a self,
         request: crate::ReviewPlan<'a>,
     ) -> BoxFuture<'a, BTreeMap<StepId, formwork_plugin::Review>> {
-        Box::pin(async move { self.observer().review(request).await })
+        Box::pin(async move { self.observer(&request.plan.project, request.actor).review(request).await })
     }
 
     /// Confirms that objects are unchanged by listing them, if their plugins list properties. The result has only
@@ -472,7 +467,7 @@ impl Engine {
     /// nothing.
     pub fn confirm<'a>(&'a self, request: &'a ObserveRequest) -> BoxFuture<'a, BTreeMap<RowId, Observation>> {
         Box::pin(async move {
-            let observer = self.observer();
+            let observer = self.observer(&request.project, &request.actor);
             let is_in_place = observer.misplaced(request).await.is_empty();
             if is_in_place { observer.confirm(request).await } else { BTreeMap::new() }
         })
@@ -484,7 +479,8 @@ impl Engine {
         request: ObserveRequest,
         questions: BTreeMap<RowId, crate::ImportQuestion>,
     ) -> BoxFuture<'_, crate::ImportAnswers> {
-        Box::pin(async move { self.observer().import(request, questions).await })
+        let observer = self.observer(&request.project, &request.actor);
+        Box::pin(async move { observer.import(request, questions).await })
     }
 
     /// Asks the plugin of a group for an edit of its state. Nothing is changed or stored.
@@ -496,12 +492,14 @@ impl Engine {
         request: ObserveRequest,
         question: crate::EditQuestion<'a>,
     ) -> BoxFuture<'a, Result<crate::EditAnswer, Failure>> {
-        Box::pin(async move { self.observer().edit_group(request, question).await })
+        Box::pin(async move {
+            self.observer(&request.project, &request.actor).edit_group(request, question).await
+        })
     }
 
     /// Finds the unmanaged objects at a target. Nothing is changed or stored.
     pub fn discover(&self, request: DiscoverRequest) -> BoxFuture<'_, Discoveries> {
-        Box::pin(async move { self.observer().discover(request).await })
+        Box::pin(async move { self.observer(&request.project, &request.actor).discover(request).await })
     }
 
     /// Stops starting calls, waits up to `grace` for those in flight, and leaves unfinished operations to the next
@@ -522,11 +520,11 @@ impl Engine {
 
     /// The versions of providers that stacks and the current request use.
     pub fn versions(&self) -> Versions<'_> {
-        Versions { store: &*self.shared.store, key: &self.shared.key, registry: &self.shared.registry }
+        self.shared.versions()
     }
 
-    fn observer(&self) -> Observer {
-        observer(&self.shared)
+    fn observer(&self, project: &ProjectId, actor: &ActorId) -> Observer {
+        Observer::new(&self.shared, project.clone(), actor.clone())
     }
 }
 
@@ -544,60 +542,20 @@ async fn read_at(
     observer.observe(request, &endpoint.secrets).await
 }
 
-/// Prepares the searches for the other rows that have a plan's objects. `asker` limits the stacks that they may reach
-/// and name.
-pub(crate) fn owner_search(shared: &Shared, plan: Arc<Plan>, actor: ActorId, asker: Asker) -> OwnerSearch {
-    let observer = Observer { is_locating: true, ..observer(shared) };
-    OwnerSearch::new(observer, Arc::clone(&shared.hooks), plan, actor, asker)
-}
-
-fn observer(shared: &Shared) -> Observer {
-    Observer {
-        store: Arc::clone(&shared.store),
-        registry: Arc::clone(&shared.registry),
-        rates: Arc::clone(&shared.rates),
-        clock: Arc::clone(&shared.clock),
-        key: shared.key.clone(),
-        fresh: None,
-        is_locating: false,
-    }
-}
-
 /// Stores a new operation in one transaction, and starts its driver.
 async fn begin(
     shared: Arc<Shared>,
     run_permit: RunPermit,
     request: BeginRequest,
 ) -> Result<OperationHandle, BeginError> {
-    let BeginRequest {
-        id,
-        kind,
-        project,
-        actor,
-        trace,
-        plan,
-        concealed_plan,
-        secrets,
-        mut attachments,
-        rows,
-        minted,
-        objects,
-        requires,
-        audit,
-        decisions,
-        elsewhere,
-        note,
-        is_incomplete,
-        history,
-    } = request;
-    let now = shared.clock.now();
-    let context =
-        CallContext { trace: trace.clone(), ..CallContext::observing(project.clone(), actor.clone(), now) };
+    let BeginRequest { id, actor, plan, secrets, mut attachments, rows, minted, .. } = request;
+    let observer = Observer::new(&shared, request.project.clone(), actor.clone());
+    let context = CallContext { trace: request.trace.clone(), ..observer.context(0) };
     // Check the user's `--adopt` and `--discard` decisions, and read the objects to adopt.
-    let decisions = decisions::read(&observer(&shared), &plan, &rows, &context, decisions).await?;
+    let decisions = decisions::read(&observer, &plan, &rows, &context, request.decisions).await?;
     // Reading the objects to adopt may have taken a while.
     let now = shared.clock.now();
-    let claims = decisions::claims(&plan, &rows, &minted, &decisions, &elsewhere);
+    let claims = decisions::claims(&plan, &rows, &minted, &decisions, &request.elsewhere);
     let decided = decisions::events(&plan, &rows, &decisions, &id, &actor, now);
     let claiming = minted.clone();
     let stored_slots = StoredSlots::from_rows(&rows);
@@ -620,7 +578,7 @@ async fn begin(
     };
     let mut events = opening.events;
     if let Some(first) = events.first_mut() {
-        first.note = note;
+        first.note = request.note;
     }
     events.extend(decided);
     for (step, adopt) in decisions {
@@ -628,22 +586,22 @@ async fn begin(
     }
     let record = OperationRecord {
         id: id.clone(),
-        project: project.clone(),
+        project: request.project,
         stacks: plan.stacks.iter().map(|stack| stack.id.clone()).collect(),
         names: plan.stacks.iter().map(|stack| Arc::clone(&stack.key.name)).collect(),
-        kind,
+        kind: request.kind,
         status: OperationStatus::Running,
-        actor: actor.clone(),
+        actor,
         plan_hash,
         started_at: now,
         updated_at: now,
         finished_at: None,
         failure: None,
-        is_incomplete,
+        is_incomplete: request.is_incomplete,
     };
     attachments.parallelism = Requester::current().parallelism();
     let mut slots = seal_all(&shared.key, &id, &attachments.stored_with(&secrets));
-    if concealed_plan.is_some() {
+    if request.concealed_plan.is_some() {
         slots.push(seal_plan(&shared.key, &id, &plan));
     }
     let begin = Begin {
@@ -651,26 +609,23 @@ async fn begin(
         locks,
         owner: shared.options.owner.clone(),
         ttl_millis: shared.options.lease_millis,
-        plan: concealed_plan.unwrap_or_else(|| Arc::clone(&plan)),
+        plan: request.concealed_plan.unwrap_or_else(|| Arc::clone(&plan)),
         slots,
         new_rows: opening.new_rows,
         started: opening.started,
         events,
-        objects,
-        requires,
-        audit,
+        objects: request.objects,
+        requires: request.requires,
+        audit: request.audit,
         claims,
-        history,
+        history: request.history,
     };
     let asked_at = shared.clock.now();
     // This transaction makes the operation durable and takes its locks. No step starts before it.
     let guard = lease_or_error(shared.store.begin(begin).await, &plan, &claiming)?;
     let parts = DriverParts {
-        id,
-        project,
-        actor,
-        trace,
-        plan: Arc::clone(&plan),
+        observer,
+        trace: request.trace,
         operation,
         slots: secrets,
         attachments,
@@ -679,7 +634,7 @@ async fn begin(
         start_mode: StartMode::Start,
         requester: Requester::current(),
     };
-    Ok(spawn(&shared, run_permit, plan, Driver::new(&shared, parts), Resumption::Whole))
+    Ok(spawn(&shared, run_permit, Driver::new(&shared, parts), Resumption::Whole))
 }
 
 /// The guard of an operation that the store has begun, or the reason that it has not.
@@ -702,12 +657,11 @@ fn lease_or_error(
 fn spawn(
     shared: &Arc<Shared>,
     run_permit: RunPermit,
-    plan: Arc<Plan>,
     driver: Driver,
     resumption: Resumption,
 ) -> OperationHandle {
     let id = run_permit.id().clone();
-    let (handle, channels) = OperationHandle::new(id.clone(), plan);
+    let (handle, channels) = OperationHandle::new(id.clone(), Arc::clone(driver.plan()));
     let span = tracing::info_span!("operation", operation = %id);
     let supervision =
         VersionChoice::default().scope(supervise(Arc::clone(shared), id, driver, channels, resumption));

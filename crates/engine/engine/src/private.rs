@@ -6,17 +6,18 @@
 
 use crate::Registry;
 use crate::calls::answer::RawResponse;
+use crate::shared::Shared;
 use crate::slots::{RowSlotsError, SlotError, of_row};
 use formwork_core_model::group::{READS, REQUESTED, Requested};
 use formwork_core_model::{
-    Action, InstanceKey, Json, NativeId, Object, Plan, PlanAttachments, Row, RowId, Secret, SlotId, Step,
-    TargetName, TargetRev, TypeAbilities, TypeName, sha256_hex,
+    Action, Failure, InstanceKey, Json, NativeId, Object, Plan, PlanAttachments, Row, RowId, Secret, SlotId,
+    Step, TargetName, TargetRev, TypeAbilities, TypeName, sha256_hex,
 };
 use formwork_planner::{GroupReads, QuestionKey, data_id};
 use formwork_plugin::{
     CallContext, PluginError, Private, ReadRequest, ReadResult, ResourcePlugin, WithPrivate,
 };
-use formwork_store_core::{RowSlot, Store, StoreError};
+use formwork_store_core::{RowSlot, StoreError};
 use parking_lot::Mutex;
 use std::collections::{BTreeSet, HashMap};
 
@@ -114,37 +115,49 @@ impl FreshPrivate {
     }
 }
 
-/// Loads the private bytes that a row stores for an object.
-///
-/// # Errors
-/// The store cannot be read, or they cannot be decrypted.
-pub(crate) async fn stored(
-    store: &dyn Store,
-    key: &InstanceKey,
-    row: &RowId,
-    type_name: &TypeName,
-    native_id: &NativeId,
-) -> Result<Option<Private>, RowSlotsError> {
-    let slots = store.reader().row_slots(row).await.map_err(|error| {
-        tracing::warn!(%error, %row, "cannot read the private bytes of a row");
-        RowSlotsError::Unread
-    })?;
-    let slot = slot_of(type_name, native_id);
-    let Some((_, sealed)) = slots.iter().find(|(name, _)| *name == slot) else { return Ok(None) };
-    let opened = key.open(of_row(row, &slot).as_bytes(), sealed);
-    Ok(Some(Private::new(opened.map_err(|source| SlotError::Sealed { slot, source })?.into_exposed())))
-}
+impl Shared {
+    /// Like [`stored_private`](Self::stored_private), but without a read if the type has no private bytes.
+    pub(crate) async fn private_of(
+        &self,
+        plugin: &dyn ResourcePlugin,
+        row: &RowId,
+        type_name: &TypeName,
+        native_id: &NativeId,
+    ) -> Result<Option<Private>, Failure> {
+        if !plugin.abilities(type_name).keeps_private() {
+            return Ok(None);
+        }
+        Ok(self.stored_private(row, type_name, native_id).await?)
+    }
 
-/// Loads the private bytes of all objects of a row. Those that cannot be decrypted are left to the call that needs them.
-pub(crate) async fn all_stored(
-    store: &dyn Store,
-    key: &InstanceKey,
-    row: &RowId,
-) -> Result<Vec<Private>, StoreError> {
-    let slots = store.reader().row_slots(row).await?;
-    let private = slots.iter().filter(|(slot, _)| is_private(slot));
-    let opened = private.filter_map(|(slot, sealed)| key.open(of_row(row, slot).as_bytes(), sealed).ok());
-    Ok(opened.map(|bytes| Private::new(bytes.into_exposed())).collect())
+    /// Loads the private bytes that a row stores for an object.
+    ///
+    /// # Errors
+    /// The store cannot be read, or they cannot be decrypted.
+    pub(crate) async fn stored_private(
+        &self,
+        row: &RowId,
+        type_name: &TypeName,
+        native_id: &NativeId,
+    ) -> Result<Option<Private>, RowSlotsError> {
+        let slots = self.store.reader().row_slots(row).await.map_err(|error| {
+            tracing::warn!(%error, %row, "cannot read the private bytes of a row");
+            RowSlotsError::Unread
+        })?;
+        let slot = slot_of(type_name, native_id);
+        let Some((_, sealed)) = slots.iter().find(|(name, _)| *name == slot) else { return Ok(None) };
+        let opened = self.key.open(of_row(row, &slot).as_bytes(), sealed);
+        Ok(Some(Private::new(opened.map_err(|source| SlotError::Sealed { slot, source })?.into_exposed())))
+    }
+
+    /// Loads the private bytes of all objects of a row. Those that cannot be decrypted are left to the call that needs them.
+    pub(crate) async fn all_private(&self, row: &RowId) -> Result<Vec<Private>, StoreError> {
+        let slots = self.store.reader().row_slots(row).await?;
+        let private = slots.iter().filter(|(slot, _)| is_private(slot));
+        let opened =
+            private.filter_map(|(slot, sealed)| self.key.open(of_row(row, slot).as_bytes(), sealed).ok());
+        Ok(opened.map(|bytes| Private::new(bytes.into_exposed())).collect())
+    }
 }
 
 /// Reads an object. The private bytes of a data source are its values, so its plugin is not called.

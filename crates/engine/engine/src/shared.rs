@@ -1,6 +1,7 @@
 //! The state shared by an engine's operations, including the list of those that are running.
 
 use crate::calls::rate::Rates;
+use crate::versions::Versions;
 use crate::{Clock, EngineOptions, Hooks, OperationHandle, Registry};
 use formwork_core_model::{InstanceKey, OperationId};
 use formwork_store_core::Store;
@@ -14,7 +15,7 @@ use tokio::task::AbortHandle;
 pub(crate) struct Shared {
     pub(crate) store: Arc<dyn Store>,
     pub(crate) registry: Arc<Registry>,
-    pub(crate) rates: Arc<Rates>,
+    pub(crate) rates: Rates,
     pub(crate) key: InstanceKey,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) hooks: Arc<dyn Hooks>,
@@ -35,15 +36,19 @@ impl Shared {
     pub(crate) fn new(
         store: Arc<dyn Store>,
         registry: Arc<Registry>,
-        rates: Arc<Rates>,
         key: InstanceKey,
         clock: Arc<dyn Clock>,
         hooks: Arc<dyn Hooks>,
         options: EngineOptions,
     ) -> Self {
+        let rates = Rates::new(Arc::clone(&registry));
         let state = Mutex::default();
         let stopping = watch::Sender::new(false);
         Self { store, registry, rates, key, clock, hooks, options, state, stopping }
+    }
+
+    pub(crate) fn versions(&self) -> Versions<'_> {
+        Versions { shared: self }
     }
 
     /// Whether the process is shutting down.

@@ -5,13 +5,14 @@
 //!
 //! To seal is to encrypt, and to open is to decrypt.
 
+use crate::shared::Shared;
 use formwork_core_model::reserved::PLAN_SLOT;
 use formwork_core_model::{
     ErrorCode, Failure, InstanceKey, Json, OperationId, Plan, Row, RowId, Sealed, Secret, SecretSlots,
     SlotId, Stored, StoredLeaf, read_stored,
 };
 use formwork_secret::OpenError;
-use formwork_store_core::{RowSlot, Store};
+use formwork_store_core::RowSlot;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A sealed slot that can't be opened.
@@ -90,22 +91,25 @@ fn open_row_slot(
     open(key, &of_row(row, slot), slot, sealed)
 }
 
-/// Loads and decrypts the wanted slots of a row, except those with private bytes.
-///
-/// # Errors
-/// If the store can't be read, or one of them can't be opened.
-pub(crate) async fn open_row_slots(
-    store: &dyn Store,
-    key: &InstanceKey,
-    row: &RowId,
-    wanted: impl Fn(&SlotId) -> bool,
-) -> Result<SecretSlots, RowSlotsError> {
-    let sealed = store.reader().row_slots(row).await.map_err(|error| {
-        tracing::warn!(%error, %row, "the secrets of a row can't be read");
-        RowSlotsError::Unread
-    })?;
-    let wanted = sealed.iter().filter(|(slot, _)| !crate::private::is_private(slot) && wanted(slot));
-    wanted.map(|(slot, sealed)| Ok((slot.clone(), open_row_slot(key, row, slot, sealed)?))).collect()
+impl Shared {
+    /// Loads and decrypts the wanted slots of a row, except those with private bytes.
+    ///
+    /// # Errors
+    /// If the store can't be read, or one of them can't be opened.
+    pub(crate) async fn row_slots(
+        &self,
+        row: &RowId,
+        wanted: impl Fn(&SlotId) -> bool,
+    ) -> Result<SecretSlots, RowSlotsError> {
+        let sealed = self.store.reader().row_slots(row).await.map_err(|error| {
+            tracing::warn!(%error, %row, "the secrets of a row can't be read");
+            RowSlotsError::Unread
+        })?;
+        let wanted = sealed.iter().filter(|(slot, _)| !crate::private::is_private(slot) && wanted(slot));
+        wanted
+            .map(|(slot, sealed)| Ok((slot.clone(), open_row_slot(&self.key, row, slot, sealed)?)))
+            .collect()
+    }
 }
 
 /// Why a row's slots could not be loaded.
@@ -119,14 +123,13 @@ pub(crate) enum RowSlotsError {
     Slot(#[from] SlotError),
 }
 
-impl RowSlotsError {
-    /// Converts the error to a user-facing failure.
-    pub(crate) fn failure(&self) -> Failure {
-        let code = match self {
-            Self::Unread => ErrorCode::InternalError,
-            Self::Slot(_) => ErrorCode::SecretNotDecryptable,
+impl From<RowSlotsError> for Failure {
+    fn from(error: RowSlotsError) -> Self {
+        let code = match error {
+            RowSlotsError::Unread => ErrorCode::InternalError,
+            RowSlotsError::Slot(_) => ErrorCode::SecretNotDecryptable,
         };
-        Failure::new(code, self.to_string())
+        Self::new(code, error.to_string())
     }
 }
 

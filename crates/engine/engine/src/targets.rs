@@ -3,11 +3,10 @@
 //!
 //! A credential is renewed by reading the data source that supplied it again.
 
-use crate::secrets::fetch::SecretFetcher;
+use crate::reads::observe::Observer;
 use crate::secrets::inject::fill;
 use crate::secrets::redact::OperationRedactor;
 use crate::secrets::renew::Renewed;
-use crate::slots::open_row_slots;
 use crate::terraform::config as terraform;
 use formwork_core_model::group::{EDIT, PARCEL, REQUESTED};
 use formwork_core_model::reserved::{
@@ -76,28 +75,21 @@ impl TargetLocation {
     ///
     /// # Errors
     /// The target does not exist, or one of its secrets is unavailable.
-    pub(crate) async fn config(
-        &self,
-        providers: &SecretFetcher<'_>,
-        known: &SecretSlots,
-    ) -> Result<Config, Failure> {
-        self.config_with(providers, known, SecretReferences::Allowed).await
+    pub(crate) async fn config(&self, observer: &Observer, known: &SecretSlots) -> Result<Config, Failure> {
+        self.config_with(observer, known, SecretReferences::Allowed).await
     }
 
     /// Like [`config`](Self::config), for the target of an object that supplies a secret to another target. Its
     /// configuration may not itself refer to another resource's secret.
-    pub(crate) async fn secret_source_config(
-        &self,
-        providers: &SecretFetcher<'_>,
-    ) -> Result<Config, Failure> {
-        self.config_with(providers, &SecretSlots::new(), SecretReferences::Refused).await
+    pub(crate) async fn secret_source_config(&self, observer: &Observer) -> Result<Config, Failure> {
+        self.config_with(observer, &SecretSlots::new(), SecretReferences::Refused).await
     }
 
     /// Resolves the configuration: renews its credentials, decrypts its own secrets and, if `references` allows that,
     /// fetches those of other resources.
     async fn config_with(
         &self,
-        providers: &SecretFetcher<'_>,
+        observer: &Observer,
         known: &SecretSlots,
         references: SecretReferences,
     ) -> Result<Config, Failure> {
@@ -108,12 +100,12 @@ impl TargetLocation {
                 Err(Failure::new(ErrorCode::ResourceNotFound, message))
             }
             Self::Target(stored) => {
-                let renewed = providers.renewed(stored).await;
+                let renewed = observer.renewed(stored).await;
                 let stored = stored.with_shown(&renewed);
-                let mut config = stored.secrets(providers, known).await?;
+                let mut config = stored.secrets(observer, known).await?;
                 if references == SecretReferences::Allowed {
                     // Boxed because this recurses: the object that supplies the secret is on a target too.
-                    Box::pin(stored.fetch_referenced_secrets(providers, &renewed, &mut config)).await?;
+                    Box::pin(stored.fetch_referenced_secrets(observer, &renewed, &mut config)).await?;
                 } else if let Some((path, ..)) = stored.referenced_secrets().first() {
                     return Err(stored.unavailable(&format!(
                         "`{path}` refers to another resource's secret, so resources on this target cannot \
@@ -227,21 +219,14 @@ impl StoredTarget {
     }
 
     /// All properties with their secrets, and the paths of those.
-    pub(crate) async fn opened(
-        &self,
-        providers: &SecretFetcher<'_>,
-    ) -> Result<(Secret<Json>, Vec<Path>), Failure> {
-        let mut opened = self.secrets(providers, &SecretSlots::new()).await?;
-        self.fetch_referenced_secrets(providers, &Renewed::new(), &mut opened).await?;
+    pub(crate) async fn opened(&self, observer: &Observer) -> Result<(Secret<Json>, Vec<Path>), Failure> {
+        let mut opened = self.secrets(observer, &SecretSlots::new()).await?;
+        self.fetch_referenced_secrets(observer, &Renewed::new(), &mut opened).await?;
         Ok((self.filled(&opened)?, opened.fills.into_iter().map(|(path, _)| path).collect()))
     }
 
     /// Collects the secrets in the row's slots, from `known` or else from the store.
-    async fn secrets(
-        &self,
-        providers: &SecretFetcher<'_>,
-        known: &SecretSlots,
-    ) -> Result<ConfigSecrets, Failure> {
+    async fn secrets(&self, observer: &Observer, known: &SecretSlots) -> Result<ConfigSecrets, Failure> {
         let fills = self.fills()?;
         let mut secrets = SecretSlots::new();
         let mut missing = Vec::new();
@@ -252,10 +237,7 @@ impl StoredTarget {
             }
         }
         if !missing.is_empty() {
-            let opened =
-                open_row_slots(providers.store, providers.key, &self.row, |slot| missing.contains(slot))
-                    .await;
-            secrets.extend(opened.map_err(|error| error.failure())?);
+            secrets.extend(observer.shared.row_slots(&self.row, |slot| missing.contains(slot)).await?);
         }
         Ok(ConfigSecrets { secrets, fills })
     }
@@ -274,14 +256,14 @@ impl StoredTarget {
     /// Fetches the other resources' secrets that the configuration refers to, unless they were just `renewed`.
     async fn fetch_referenced_secrets(
         &self,
-        providers: &SecretFetcher<'_>,
+        observer: &Observer,
         renewed: &Renewed,
         opened: &mut ConfigSecrets,
     ) -> Result<(), Failure> {
         for (number, (path, row, reference)) in self.referenced_secrets().into_iter().enumerate() {
             let value = match renewed.get(&path) {
                 Some(value) => Ok(value.clone()),
-                None => providers.secret_of(&row, &reference).await,
+                None => observer.secret_of(&row, &reference).await,
             };
             let value = value.map_err(|failure| Failure {
                 message: format!(
@@ -342,11 +324,11 @@ impl ConfigCache {
     pub(crate) async fn config(
         &self,
         location: &TargetLocation,
-        providers: &SecretFetcher<'_>,
+        observer: &Observer,
         known: &SecretSlots,
         learn: &(dyn Fn(&Config) + Sync),
     ) -> Result<Config, Failure> {
-        let TargetLocation::Target(stored) = location else { return location.config(providers, known).await };
+        let TargetLocation::Target(stored) = location else { return location.config(observer, known).await };
         let entry = {
             let mut all = self.0.lock();
             Arc::clone(all.entry(stored.row.clone()).or_default())
@@ -359,7 +341,7 @@ impl ConfigCache {
             }
             found => found.map(|(_, config, _)| config.clone()),
         };
-        let config = match (location.config(providers, known).await, earlier) {
+        let config = match (location.config(observer, known).await, earlier) {
             (Ok(config), _) if config.is_renewed => config,
             // The earlier credentials are newer than the stored ones.
             (_, Some(earlier)) => earlier,

@@ -35,7 +35,7 @@ impl Calls {
             return Ok(());
         }
         let Some(step) = prepared.context.step.and_then(|step| self.plan.step(step)) else { return Ok(()) };
-        let Some(property) = self.registry.hints().upload(&step.type_name) else { return Ok(()) };
+        let Some(property) = self.shared.registry.hints().upload(&step.type_name) else { return Ok(()) };
         let Some(digest) = step.metadata.files.get(&Path::of([property]).pointer()) else { return Ok(()) };
         let is_carried =
             |file: &&InputFile| file.is_carried && file.label == step.label && file.digest == *digest;
@@ -50,7 +50,13 @@ impl Calls {
         let directory = self.copies.0.join(digest);
         let path = directory.join(file_name);
         if !path.exists() {
-            let stored = StoredFile::open(&*self.store.reader(), &self.key, &self.project, digest).await;
+            let stored = StoredFile::open(
+                &*self.shared.store.reader(),
+                &self.shared.key,
+                &self.observer.project,
+                digest,
+            )
+            .await;
             let stored = stored.map_err(|error| CallNotMade::Unsent(failure(&error)))?;
             let content = stored.ok_or_else(|| CallNotMade::Refused(failure(&"it is not stored")))?;
             let path = path.clone();

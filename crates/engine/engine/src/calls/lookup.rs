@@ -4,7 +4,6 @@
 //! back from it. In any other case the user must decide.
 
 use crate::calls::Calls;
-use crate::calls::rate::Share;
 use crate::concurrency::Requester;
 use crate::reads::{Listing, QueryClient, TimeLimit, list_request, read_request};
 use crate::secrets::redact::OperationRedactor;
@@ -100,7 +99,7 @@ pub(crate) async fn find(
     places: SecretPlaces,
     owned: Vec<(TargetLocation, OwnedIds)>,
 ) -> LookupResult {
-    let plugin = match calls.plugin(&call.type_name) {
+    let plugin = match calls.shared.registry.require(&call.type_name) {
         Ok(plugin) => plugin,
         Err(failure) => return LookupResult::Failed { failure },
     };
@@ -143,7 +142,9 @@ impl ObjectSearch<'_> {
         let mut matching = None;
         while let Some(read) = reads.next().await {
             let Some((native_id, properties)) = read? else { continue };
-            if !unique.iter().all(|(path, value)| has_unique_value(&properties, path, value, &self.calls.key))
+            if !unique
+                .iter()
+                .all(|(path, value)| has_unique_value(&properties, path, value, &self.calls.shared.key))
             {
                 continue;
             }
@@ -177,7 +178,7 @@ impl ObjectSearch<'_> {
     /// Decides whether the call created a matching object.
     fn classify_match(&self, native_id: NativeId, properties: Stored) -> LookupResult {
         let is_sent =
-            matches_sent(self.call.schema.as_deref(), &properties, &self.call.sent, &self.calls.key);
+            matches_sent(self.call.schema.as_deref(), &properties, &self.call.sent, &self.calls.shared.key);
         if self.owned.being_replaced.contains(&native_id)
             || self.owned.by_this_row.contains(&native_id) && !is_sent
         {
@@ -214,7 +215,7 @@ impl ObjectSearch<'_> {
         let shown = self.client().read(&request).await.map_err(|found| found.failure(&self.redactor))?;
         let declared = self.calls.declared(self.call.step);
         let secrecy =
-            Secrecy { places: self.places, redactor: &self.redactor, declared, key: &self.calls.key };
+            Secrecy { places: self.places, redactor: &self.redactor, declared, key: &self.calls.shared.key };
         Ok(shown.map(|shown| shown.concealed(secrecy)))
     }
 
@@ -226,15 +227,8 @@ impl ObjectSearch<'_> {
             Some(pinned) if is_slowed => TimeLimit::PerCall(pinned.capabilities.timeout_millis),
             _ => TimeLimit::Overall(self.call.deadline),
         };
-        QueryClient {
-            plugin: &*self.plugin,
-            target: self.call.target.name.clone(),
-            rates: &self.calls.rates,
-            clock: &*self.calls.clock,
-            context: self.calls.context(self.call.deadline),
-            time_limit,
-            share: Share::Whole,
-        }
+        let client = self.calls.client(&*self.plugin, self.calls.context(self.call.deadline), time_limit);
+        QueryClient { target: self.call.target.name.clone(), ..client }
     }
 }
 

@@ -22,27 +22,25 @@ mod write_only;
 use crate::concurrency::Requester;
 use crate::private::{self, PendingPrivate};
 use crate::reads::contents::Transition;
+use crate::reads::observe::Observer;
 use crate::reads::owning_row::OwningRow;
-use crate::reads::read_request;
 use crate::reads::recent::ReadInputs;
+use crate::reads::{QueryClient, TimeLimit, read_request};
 use crate::run::type_limits::FetchedLimits;
 use crate::secrets::computed::{compute, traces_slot};
-use crate::secrets::fetch::SecretFetcher;
 use crate::secrets::inject::{EmptySlot, fill};
 use crate::secrets::provider_held::SecretSources;
 use crate::secrets::redact::KnownSecrets;
 use crate::secrets::respelled::{SpellingRead, marked_places};
 use crate::secrets::to_digests::{Secrecy, SecretPlaces, remove_public};
-use crate::slots::{RowSlotsError, open_row_slots};
+use crate::shared::Shared;
+use crate::slots::RowSlotsError;
 use crate::targets::{Config, ConfigCache, TargetLocation};
 use crate::terraform::roots::DeclaredRoot;
-use crate::versions::Versions;
-use crate::{Clock, Registry};
 use answer::{CallNotMade, FingerprintRules, RawResponse, Remarks, deadline_failure};
 use formwork_core_model::{
-    Action, ActorId, ErrorCode, Failure, Fence, Guard, InstanceKey, Json, NativeId, OperationId, Path, Plan,
-    PlanAttachments, Planned, ProjectId, RowId, Secret, SecretSlots, SlotId, Step, StepId, Stored,
-    TargetName, Timestamp, TypeName,
+    Action, ErrorCode, Failure, Fence, Guard, Json, NativeId, OperationId, Path, Plan, PlanAttachments,
+    Planned, RowId, Secret, SecretSlots, SlotId, Step, StepId, Stored, TargetName, Timestamp, TypeName,
 };
 use formwork_engine_core::{
     Answer, Call, CallId, CallKind, ReadAnswer, ReadCall, SecretFill, SecretPiece, is_in_scope,
@@ -52,11 +50,10 @@ use formwork_plugin::{
     Private, ProgressResult, ReadRequest, ReadResult, ResourcePlugin, StatusRequest, UpdateRequest,
     WithPrivate,
 };
-use formwork_store_core::Store;
 use futures_util::FutureExt as _;
 use place::{Misplaced, PlaceChecks};
 use prepared::{Prepared, Request};
-use rate::Rates;
+use rate::Share;
 use read_back::{AnsweredWrite, ReadBack};
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
@@ -68,10 +65,10 @@ use update::Update;
 /// The state shared by all calls of one operation.
 pub(crate) struct Calls {
     pub(crate) operation: OperationId,
-    pub(crate) project: ProjectId,
-    pub(crate) actor: ActorId,
+    pub(crate) shared: Arc<Shared>,
+    /// Has the project and the caller.
+    pub(crate) observer: Observer,
     pub(crate) trace: Option<String>,
-    pub(crate) key: InstanceKey,
     pub(crate) plan: Arc<Plan>,
     pub(crate) slots: SecretSlots,
     pub(crate) attachments: PlanAttachments,
@@ -81,10 +78,6 @@ pub(crate) struct Calls {
     pub(crate) targets: ConfigCache,
     pub(crate) places: PlaceChecks,
     pub(crate) limits: FetchedLimits,
-    pub(crate) clock: Arc<dyn Clock>,
-    pub(crate) registry: Arc<Registry>,
-    pub(crate) rates: Arc<Rates>,
-    pub(crate) store: Arc<dyn Store>,
     /// Set when the operation is dropped. A call that has not been sent by then must not be sent.
     pub(crate) closed: AtomicBool,
 }
@@ -114,7 +107,7 @@ impl Calls {
         fence: Option<Fence>,
         places: SecretPlaces,
     ) -> Result<Prepared, CallNotMade> {
-        let plugin = self.plugin(&call.type_name).map_err(CallNotMade::Refused)?;
+        let plugin = self.shared.registry.require(&call.type_name).map_err(CallNotMade::Refused)?;
         let config = self.config(location).await.map_err(target_error)?;
         // No call goes to a target that leads to another cluster or account than the one that has its resources.
         self.ensure_expected_place(location, &config).await.map_err(|why| why.of_attempt(call.id.attempt))?;
@@ -264,9 +257,7 @@ impl Calls {
         }
         match self.private.get(row, type_name, native_id) {
             Some(pending) => Ok(Some(pending)),
-            None => private::stored(&*self.store, &self.key, row, type_name, native_id)
-                .await
-                .map_err(|error| slot_error(&error)),
+            None => self.shared.stored_private(row, type_name, native_id).await.map_err(slot_error),
         }
     }
 
@@ -280,7 +271,7 @@ impl Calls {
         places: SecretPlaces,
     ) -> Result<Prepared, CallNotMade> {
         let Poll { call, row, type_name, location, request_id, native_id, deadline } = poll;
-        let plugin = self.plugin(&type_name).map_err(CallNotMade::Unasked)?;
+        let plugin = self.shared.registry.require(&type_name).map_err(CallNotMade::Unasked)?;
         let config = self.config(&location).await.map_err(CallNotMade::Unasked)?;
         // A receipt is read without the target.
         if !plugin.abilities(&type_name).receipts {
@@ -302,13 +293,13 @@ impl Calls {
             return (CallNotMade::Unsent(failure).into(), Remarks::default());
         }
         let polls = matches!(request, Request::Status(_));
-        if !polls && self.clock.now() >= context.deadline {
+        if !polls && self.shared.clock.now() >= context.deadline {
             return (CallNotMade::Unsent(deadline_failure()).into(), Remarks::default());
         }
         let creates = matches!(request, Request::Create(_));
         let known_id = request.native_id().cloned();
         let (type_name, target_config) = request.type_and_target();
-        let _write = self.rates.writes.begin();
+        let _write = self.shared.rates.writes.begin();
         let call = dispatch(&*plugin, &context, request, private, replaced);
         let (mut raw, private) = private::split(self.bounded(&*plugin, context.deadline, call).await);
         // Keep the provider's status message, and the new private bytes until the next commit stores them.
@@ -317,7 +308,7 @@ impl Calls {
             remarks.log = answer::take_log(result, &redactor);
             let step = context.step.and_then(|step| self.plan.step(step));
             if let Some((step, response)) = step.zip(result.resource_properties.as_ref()) {
-                remove_public(&mut places, response, step, &self.plan, self.registry.hints());
+                remove_public(&mut places, response, step, &self.plan, self.shared.registry.hints());
             }
             remarks.note = result
                 .status_message
@@ -342,10 +333,10 @@ impl Calls {
             ..
         })) = &raw
         {
-            self.rates.bucket(&*plugin).throttled(Instant::now());
+            self.shared.rates.bucket(&*plugin).throttled(Instant::now());
         }
         let declared = context.step.and_then(|step| self.declared(step));
-        let secrecy = Secrecy { places: &places, redactor: &redactor, declared, key: &self.key };
+        let secrecy = Secrecy { places: &places, redactor: &redactor, declared, key: &self.shared.key };
         let mut answer = answer::progress(raw, creates, &secrecy);
         match (&mut answer, read_back) {
             (Answer::Success { native_id, properties }, Some(read_back)) => {
@@ -380,7 +371,7 @@ impl Calls {
         mut places: SecretPlaces,
         owner: Option<Box<OwningRow>>,
     ) -> ReadAnswer {
-        let plugin = match self.plugin(&read.type_name) {
+        let plugin = match self.shared.registry.require(&read.type_name) {
             Ok(plugin) => plugin,
             Err(failure) => return ReadAnswer::Failed { code: None, failure },
         };
@@ -413,7 +404,7 @@ impl Calls {
             (&read.prior, &raw)
         {
             // A secret may have moved within a list, so its new position must be concealed too.
-            formwork_planner::follow_moved(echo, live, &self.key, &mut places);
+            formwork_planner::follow_moved(echo, live, &self.shared.key, &mut places);
         }
         if matches!(&raw, RawResponse::Answer(Ok(result)) if result.error_code.is_some_and(OperationErrorCode::may_pass))
         {
@@ -426,7 +417,7 @@ impl Calls {
         let (sent, echo, ignored) = owner.map_or_default(|owner| (owner.sent, owner.echo, owner.ignored));
         let sent = sent.unwrap_or_else(Stored::empty_object);
         // The read after an unanswered update has other prior properties. Whether its secrets arrived is not known.
-        let may_omit = echo == read.prior && !self.registry.has_complete_reads(&read.type_name);
+        let may_omit = echo == read.prior && !self.shared.registry.has_complete_reads(&read.type_name);
         let rules = FingerprintRules {
             provider_plans: plugin.abilities(&read.type_name).plans,
             sent: &sent,
@@ -439,7 +430,7 @@ impl Calls {
         };
         let redactor = self.secrets.of_step(Some(read.step));
         let declared = self.declared(read.step);
-        let secrecy = Secrecy { places: &places, redactor: &redactor, declared, key: &self.key };
+        let secrecy = Secrecy { places: &places, redactor: &redactor, declared, key: &self.shared.key };
         let step = self.plan.step(read.step);
         let pasted = step.filter(|_| ignored.is_some()).map_or_default(Step::pasted);
         let mut answer = answer::read(raw, &secrecy, &config.redactor, rules, pasted);
@@ -475,7 +466,7 @@ impl Calls {
         if self.plan.step(step)?.action == Action::Resolve {
             return None;
         }
-        let inputs = ReadInputs::new(plugin, &self.rates.writes, request, private)?;
+        let inputs = ReadInputs::new(plugin, &self.shared.rates.writes, request, private)?;
         let requester = Requester::current();
         requester.recent_reads()?.take(&inputs)
     }
@@ -495,7 +486,7 @@ impl Calls {
             error_code: Some(OperationErrorCode::Throttling), ..
         })) = &raw
         {
-            self.rates.bucket(plugin).throttled(Instant::now());
+            self.shared.rates.bucket(plugin).throttled(Instant::now());
         }
         (raw, refreshed)
     }
@@ -507,16 +498,7 @@ impl Calls {
         deadline: Timestamp,
         call: impl Future<Output = Result<T, PluginError>>,
     ) -> RawResponse<T> {
-        bounded(plugin.namespace(), deadline.since(self.clock.now()), call).await
-    }
-
-    /// The plugin that serves a type, or a failure that names the type (INV-17).
-    pub(crate) fn plugin(&self, type_name: &TypeName) -> Result<Arc<dyn ResourcePlugin>, Failure> {
-        self.registry.require(type_name)
-    }
-
-    pub(crate) fn versions(&self) -> Versions<'_> {
-        Versions { store: &*self.store, key: &self.key, registry: &self.registry }
+        bounded(plugin.namespace(), deadline.since(self.shared.clock.now()), call).await
     }
 
     /// The properties that a step declares.
@@ -540,8 +522,20 @@ impl Calls {
         CallContext {
             operation: Some(self.operation.clone()),
             trace: self.trace.clone(),
-            ..CallContext::observing(self.project.clone(), self.actor.clone(), deadline)
+            ..CallContext::observing(self.observer.project.clone(), self.observer.actor.clone(), deadline)
         }
+    }
+
+    /// A client for the reads that a step makes besides its own call. They carry no token and no fence.
+    pub(crate) fn client<'a>(
+        &'a self,
+        plugin: &'a dyn ResourcePlugin,
+        context: CallContext,
+        time_limit: TimeLimit,
+    ) -> QueryClient<'a> {
+        let target = self.target_of(context.step);
+        let context = CallContext { token: None, fence: None, ..context };
+        QueryClient { plugin, target, shared: &self.shared, context, time_limit, share: Share::Whole }
     }
 
     /// Resolves a target's configuration for a plugin, and checks that it leads to the right place.
@@ -559,21 +553,7 @@ impl Calls {
     /// from the plugin's responses.
     pub(crate) async fn config(&self, location: &TargetLocation) -> Result<Config, Failure> {
         let learn = |config: &Config| self.secrets.learn_all(&config.secrets);
-        self.targets.config(location, &self.providers(), &self.slots, &learn).await
-    }
-
-    /// The dependencies for fetching a target's secrets from providers.
-    pub(crate) fn providers(&self) -> SecretFetcher<'_> {
-        SecretFetcher {
-            store: &*self.store,
-            key: &self.key,
-            registry: &self.registry,
-            rates: &self.rates,
-            clock: &*self.clock,
-            project: &self.project,
-            actor: &self.actor,
-            depth: 0,
-        }
+        self.targets.config(location, &self.observer, &self.slots, &learn).await
     }
 
     /// Inserts the plaintexts into stored properties. Each comes from the operation's slots or else from `kept`.
@@ -606,16 +586,16 @@ impl Calls {
         if missing.is_empty() {
             return Ok(SecretSlots::new());
         }
-        let opened = open_row_slots(&*self.store, &self.key, row, |slot| missing.contains(&slot)).await;
-        opened.map_err(|error| slot_error(&error))
+        let opened = self.shared.row_slots(row, |slot| missing.contains(&slot)).await;
+        opened.map_err(slot_error)
     }
 }
 
 /// Classifies a failure to open a row's slots as temporary or permanent.
-fn slot_error(error: &RowSlotsError) -> CallNotMade {
+fn slot_error(error: RowSlotsError) -> CallNotMade {
     match error {
-        RowSlotsError::Unread => CallNotMade::Unsent(error.failure()),
-        RowSlotsError::Slot(_) => CallNotMade::Refused(error.failure()),
+        RowSlotsError::Unread => CallNotMade::Unsent(error.into()),
+        RowSlotsError::Slot(_) => CallNotMade::Refused(error.into()),
     }
 }
 

@@ -165,8 +165,8 @@ impl Calls {
 
     /// Compares a target's scope with its record, and returns whether it has one or may get one.
     async fn check_place(&self, target: &StoredTarget, config: &Config) -> Result<bool, Misplaced> {
-        let Some(plugin) = plugin_of(&self.registry, &target.sent) else { return Ok(false) };
-        let context = self.context(self.clock.now().plus(TIMEOUT_MILLIS));
+        let Some(plugin) = plugin_of(&self.shared.registry, &target.sent) else { return Ok(false) };
+        let context = self.context(self.shared.clock.now().plus(TIMEOUT_MILLIS));
         let now = ask(&*plugin, &context, config).await;
         let mut record = self.scope_record(target).await?;
         let now = match now {
@@ -186,19 +186,19 @@ impl Calls {
             && stacks.iter().all(|stack| record.variables.contains_key(*stack));
         if record.scope.is_none() && !now.is_empty() && !is_recorded {
             let stacks: Vec<StackId> = stacks.iter().copied().cloned().collect();
-            let project = self.project.clone();
+            let project = self.observer.project.clone();
             let target_now = target.clone();
             let scope = now.clone();
             let job = Box::new(move |tx: &mut dyn DomainTx| {
                 ScopeRecord::store_first(tx, &project, &target_now.row, &target_now.sent, scope, &stacks)?;
                 Ok(Json::Null)
             });
-            self.store.domain(None, None, job).await.map_err(|error| Misplaced::unstored(&error))?;
+            self.shared.store.domain(None, None, job).await.map_err(|error| Misplaced::unstored(&error))?;
             // Another operation may have been first.
             record = self.scope_record(target).await?;
         }
         let written = stacks.iter().filter_map(|stack| record.variables.get(*stack).cloned()).collect();
-        match record.check(Ok(now), &target.sent, &written, self.registry.hints()) {
+        match record.check(Ok(now), &target.sent, &written, self.shared.registry.hints()) {
             Standing::Elsewhere(now) => Err(Misplaced::elsewhere(target.name.as_str(), &now)),
             _ => Ok(record.scope.is_some()),
         }
@@ -207,22 +207,22 @@ impl Calls {
     /// Fails if a target leads to a place that is closed to the operation, and audits that.
     async fn check_not_closed(&self, target: &StoredTarget, scope: &Scope) -> Result<(), Misplaced> {
         let name = target.name.as_str();
-        let reached = ClosedScopes::reached(&*self.store.reader(), &self.operation, name, scope).await;
+        let reached = ClosedScopes::reached(&*self.shared.store.reader(), &self.operation, name, scope).await;
         let reached = reached.map_err(|error| Misplaced::unstored(&error))?;
         if reached.is_empty() {
             return Ok(());
         }
         for ClosedScope { action, subject, detail, .. } in reached {
             let record = AuditRecord {
-                at: self.clock.now(),
-                actor: self.actor.to_string(),
-                project: Some(self.project.clone()),
+                at: self.shared.clock.now(),
+                actor: self.observer.actor.to_string(),
+                project: Some(self.observer.project.clone()),
                 action,
                 subject,
                 allowed: false,
                 detail,
             };
-            self.store.audit(record).await.map_err(|error| Misplaced::unstored(&error))?;
+            self.shared.store.audit(record).await.map_err(|error| Misplaced::unstored(&error))?;
         }
         let code = ErrorCode::ApprovalRequired.as_str().to_owned();
         let message = format!(
@@ -245,7 +245,7 @@ impl Calls {
 
     /// Reads the scope that is recorded for a target's current properties.
     async fn scope_record(&self, target: &StoredTarget) -> Result<ScopeRecord, Misplaced> {
-        let record = ScopeRecord::read_stored(&*self.store.reader(), &target.row).await;
+        let record = ScopeRecord::read_stored(&*self.shared.store.reader(), &target.row).await;
         Ok(record.map_err(|error| Misplaced::unstored(&error))?.for_properties(&target.sent))
     }
 }
@@ -264,7 +264,7 @@ impl Observer {
         for (name, stack) in used {
             let Some(target) = target_row(request.targets.iter(), stack, name) else { continue };
             checks.push(async move {
-                let record = match ScopeRecord::read_effective(&*self.store.reader(), target).await {
+                let record = match ScopeRecord::read_effective(&*self.shared.store.reader(), target).await {
                     Ok(record) => record,
                     Err(error) => return Some((name.clone(), Misplaced::unstored(&error))),
                 };
@@ -274,9 +274,9 @@ impl Observer {
                     return None;
                 }
                 let endpoint = target.clone().into();
-                let now = self.scope(&request.project, &request.actor, &endpoint, request.share).await?;
+                let now = self.scope(&endpoint, request.share).await?;
                 let sent = &target.current.as_ref()?.sent;
-                let why = match record.check(now, sent, &written, self.registry.hints()) {
+                let why = match record.check(now, sent, &written, self.shared.registry.hints()) {
                     Standing::Same | Standing::Unrecorded(_) => return None,
                     Standing::Elsewhere(now) => Misplaced::elsewhere(name.as_str(), &now),
                     Standing::Unverified(failure) => Misplaced::Unverified(failure),

@@ -2,8 +2,7 @@
 //! provider-assigned values could not be resolved. Reads also confirm that a plugin has dropped a declared value.
 
 use crate::calls::Calls;
-use crate::calls::rate::Share;
-use crate::reads::{QueryClient, TimeLimit, read_request};
+use crate::reads::{TimeLimit, read_request};
 use crate::secrets::respelled::{SpellingRead, WrittenSecrets};
 use crate::secrets::to_digests::Secrecy;
 use formwork_core_model::{IntentKind, Json, NativeId, Object, Path, Row, Secret, Stored, TypeName};
@@ -53,7 +52,7 @@ impl ReadBack {
         let pinned = plan.types.get(&intent.type_name)?;
         let capabilities = &pinned.capabilities;
         // The other types report a value that they cannot set as an error of the write.
-        let may_drop = pinned.follows_hints() && !calls.registry.has_complete_reads(&intent.type_name);
+        let may_drop = pinned.follows_hints() && !calls.shared.registry.has_complete_reads(&intent.type_name);
         let writes = matches!(intent.kind, IntentKind::Create | IntentKind::Update);
         (writes && capabilities.read).then(|| Self {
             type_name: intent.type_name.clone(),
@@ -103,7 +102,8 @@ impl ReadBack {
         let sent = &self.sent_names;
         let pinned = calls.plan.types.get(&self.type_name)?;
         // The platform, whose types have actions, and the built-in plugins answer a write with a read.
-        if pinned.capabilities.iam.is_some() || calls.registry.hints().has_complete_reads(plugin.namespace())
+        if pinned.capabilities.iam.is_some()
+            || calls.shared.registry.hints().has_complete_reads(plugin.namespace())
         {
             return None;
         }
@@ -148,15 +148,7 @@ impl ReadBack {
         let AnsweredWrite { calls, plugin, context, private, .. } = *write;
         let native_id = write.native_id.or(self.native_id.as_ref())?;
         let request = read_request(&self.type_name, native_id, write.target_config.clone(), prior);
-        let client = QueryClient {
-            plugin,
-            target: calls.target_of(context.step),
-            rates: &calls.rates,
-            clock: &*calls.clock,
-            context: CallContext { token: None, fence: None, ..context.clone() },
-            time_limit: TimeLimit::PerCall(self.timeout_millis),
-            share: Share::Whole,
-        };
+        let client = calls.client(plugin, context.clone(), TimeLimit::PerCall(self.timeout_millis));
         // An eventually consistent provider may not show the object at once. An error ends the attempts.
         for pause in std::iter::once(Duration::from_millis(self.settle_millis)).chain(PAUSES) {
             crate::log::pause("the written object can be read", pause);

@@ -38,7 +38,7 @@ impl Calls {
         sources: &SecretSources,
     ) -> Result<AskAnswer, Failure> {
         let AskCall { step, row, type_name, object, properties, secrets, dependencies, deadline, .. } = call;
-        let plugin = self.plugin(&type_name)?;
+        let plugin = self.shared.registry.require(&type_name)?;
         let config = self.target_config(&*plugin, location).await?;
         let filled = self.filled(&*plugin, step, &row, &properties, secrets, sources, deadline).await;
         let (properties, secret_paths) = filled.map_err(CallNotMade::into_failure)?;
@@ -52,8 +52,7 @@ impl Calls {
             let result = response_or_failure(response, &redactor)?;
             check_no_problems(&result.problems, &redactor)?;
             let secrecy = DataSecrecy {
-                store: &*self.store,
-                key: &self.key,
+                shared: &self.shared,
                 redactor: OperationRedactor::clone(&redactor),
                 declared: self.declared(step),
                 row: Some(&row),
@@ -82,7 +81,10 @@ impl Calls {
 
     /// Asks a plugin to stop an unfinished call.
     pub(crate) async fn stop_call(&self, call: OpenCall, location: &TargetLocation, mode: StopMode) {
-        let (Ok(plugin), Some(request_id)) = (self.plugin(&call.type_name), call.request_id) else { return };
+        let (Ok(plugin), Some(request_id)) = (self.shared.registry.require(&call.type_name), call.request_id)
+        else {
+            return;
+        };
         let Ok(config) = self.config(location).await.map(|config| config.for_plugin(&*plugin)) else {
             return;
         };
@@ -93,8 +95,10 @@ impl Calls {
             members.insert(GRACEFUL.to_owned(), true.into());
         }
         let config = Secret::new(config);
-        let context =
-            CallContext { step: Some(call.step), ..self.context(self.clock.now().plus(CANCEL_MILLIS)) };
+        let context = CallContext {
+            step: Some(call.step),
+            ..self.context(self.shared.clock.now().plus(CANCEL_MILLIS))
+        };
         let cancel = async {
             plugin.cancel(&context, CancelRequest::new(call.type_name, request_id, config)).await;
             Ok(())

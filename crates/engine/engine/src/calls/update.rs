@@ -4,7 +4,6 @@ use crate::calls::Calls;
 use crate::calls::patch_document::Patcher;
 use crate::calls::write_only::{PLACEHOLDER, WriteOnly, is_unread, write_only_hints};
 use crate::secrets::inject::without_secrets;
-use crate::slots::open_row_slots;
 use formwork_core_model::{
     Json, Path, PinnedType, RowId, Schema, Secret, StepId, Stored, StoredLeaf, Tree, digest_of,
 };
@@ -72,7 +71,7 @@ impl Calls {
         let Update { schema, written, desired, filled, kept, .. } = update;
         let follows_hints = self.plan.types.get(&schema.type_name).is_some_and(PinnedType::follows_hints);
         // Each spelling of a content replaces the others.
-        let contents = self.registry.hints().contents(&schema.type_name);
+        let contents = self.shared.registry.hints().contents(&schema.type_name);
         let mut members = if follows_hints { written.members().unwrap_or_default() } else { Vec::new() };
         members.retain(|(name, _)| {
             write_only_hints(schema, name).is_some()
@@ -93,7 +92,7 @@ impl Calls {
         });
         let mut opened = formwork_core_model::SecretSlots::new();
         if !wanted.is_empty() {
-            let slots = open_row_slots(&*self.store, &self.key, row, |slot| wanted.contains(slot)).await;
+            let slots = self.shared.row_slots(row, |slot| wanted.contains(slot)).await;
             opened = slots.unwrap_or_default();
             for secret in opened.values() {
                 plugin.conceal(secret);
@@ -111,7 +110,7 @@ impl Calls {
                 StoredLeaf::Sealed { slot, digest } => opened
                     .get(slot)
                     .map(Secret::expose)
-                    .filter(|value| digest_of(&self.key, value) == *digest),
+                    .filter(|value| digest_of(&self.shared.key, value) == *digest),
                 StoredLeaf::Digest(_) | StoredLeaf::Held { .. } => None,
             };
             // A plugin could not parse a string in place of an object.

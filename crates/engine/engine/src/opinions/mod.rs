@@ -80,7 +80,7 @@ impl Observer {
                 let answer = if let Some(failure) = earlier {
                     Err(failure)
                 } else {
-                    let choice = self.versions().for_reading(&question.stack).await;
+                    let choice = self.shared.versions().for_reading(&question.stack).await;
                     choice.scope(Box::pin(self.ask_with_dummy_values(resolver, question))).await
                 };
                 let opinion = answer.unwrap_or_else(|failure| {
@@ -97,7 +97,7 @@ impl Observer {
         for (index, question) in request.questions.iter().enumerate() {
             indices.entry(question.target.name.clone()).or_default().push(index);
         }
-        self.rates.gates.query_all(request.project, indices, &ask).await
+        self.shared.rates.gates.query_all(request.project, indices, &ask).await
     }
 
     /// Asks a question, and asks it again with its dummy values if it has any.
@@ -123,13 +123,15 @@ impl Observer {
     /// those that a group hands over.
     async fn ask_one(&self, resolver: &SecretResolver<'_>, question: &Question) -> Result<Opinion, Failure> {
         let Question { type_name, target, .. } = question;
-        let plugin = self.registry.require(type_name)?;
+        let plugin = self.shared.registry.require(type_name)?;
         let mut config = resolver.config(&question.stack, target).await?;
         // Settings that are marked themselves are the caller's, and are never used outside the sandbox.
         if question.is_confined && !config.is_confined && is_confinable(&*plugin) {
             config.is_confined = true;
-            let context =
-                CallContext { deadline: self.clock.now().plus(scope::TIMEOUT_MILLIS), ..resolver.context() };
+            let context = CallContext {
+                deadline: self.shared.clock.now().plus(scope::TIMEOUT_MILLIS),
+                ..resolver.context()
+            };
             check_place_when_confined(&*plugin, &context, &config).await?;
         }
         let (opened, mut known) = resolver.open(&question.properties).await?;
@@ -171,8 +173,7 @@ impl Observer {
                     add_declared(desired, &mut redactor);
                 }
                 let secrecy = DataSecrecy {
-                    store: &*self.store,
-                    key: &self.key,
+                    shared: &self.shared,
                     redactor,
                     declared: Some(&question.properties.planned),
                     row,
@@ -200,9 +201,11 @@ impl Observer {
             let private = resolver.private(plugin, row, type_name, &target.name, native_id).await?;
             request = request.with_object(native_id.clone(), private);
             request.prior_properties = Some(without_secrets(prior));
-            places.extend(resolver.row(row).map_or_default(|row| secret_places(row, self.registry.hints())));
+            places.extend(
+                resolver.row(row).map_or_default(|row| secret_places(row, self.shared.registry.hints())),
+            );
         }
-        let wants_report = resolver.request.wants_reports && self.registry.gives_reports(type_name);
+        let wants_report = resolver.request.wants_reports && self.shared.registry.gives_reports(type_name);
         if wants_report {
             ask_for(&mut request, REPORT);
         }

@@ -5,12 +5,10 @@
 
 use super::AskRequest;
 use crate::calls::rate::Share;
-use crate::private;
 use crate::reads::observe::Observer;
 use crate::reads::secret_request;
 use crate::secrets::computed::{Computed, evaluate};
 use crate::secrets::inject::FilledProperties;
-use crate::slots::open_row_slots;
 use crate::targets::{Config, TargetLocation, target_row};
 use formwork_core_model::{
     Digest, ErrorCode, Failure, Formula, Json, NativeId, Operand, PlannedLeaf, Row, RowId, Secret,
@@ -70,9 +68,7 @@ impl<'a> SecretResolver<'a> {
     }
 
     pub(super) fn context(&self) -> CallContext {
-        let AskRequest { project, actor, trace, .. } = self.request;
-        let context = CallContext::observing(project.clone(), actor.clone(), self.observer.clock.now());
-        CallContext { trace: trace.map(str::to_owned), ..context }
+        CallContext { trace: self.request.trace.map(str::to_owned), ..self.observer.context(0) }
     }
 
     pub(super) fn timeout(&self, type_name: &TypeName) -> u64 {
@@ -92,12 +88,7 @@ impl<'a> SecretResolver<'a> {
             }
             let row = target_row(self.targets.iter().copied(), stack, &target.name);
             let location = TargetLocation::new(&TargetRev { name: target.name.clone(), revision: 0 }, row);
-            location
-                .config(
-                    &self.observer.providers(self.request.project, self.request.actor),
-                    &SecretSlots::new(),
-                )
-                .await
+            location.config(self.observer, &SecretSlots::new()).await
         };
         self.configs.get((stack.clone(), target.name.clone(), target.declared.is_some()), work).boxed()
     }
@@ -112,7 +103,7 @@ impl<'a> SecretResolver<'a> {
         native_id: &NativeId,
     ) -> Result<Option<Private>, Failure> {
         match (self.request.fresh.get(type_name, target, native_id), row) {
-            (None, Some(row)) => self.observer.stored_private(plugin, row, type_name, native_id).await,
+            (None, Some(row)) => self.observer.shared.private_of(plugin, row, type_name, native_id).await,
             (fresh, _) => Ok(fresh),
         }
     }
@@ -122,14 +113,7 @@ impl<'a> SecretResolver<'a> {
         let Some(row) = self.row(row).filter(|row| !crate::slots::mentioned(row).is_empty()) else {
             return Ok(SecretSlots::new());
         };
-        self.slots(&row.id, |_| true).await
-    }
-
-    /// Decrypts the `wanted` slots of a row.
-    async fn slots(&self, row: &RowId, wanted: impl Fn(&SlotId) -> bool) -> Result<SecretSlots, Failure> {
-        open_row_slots(&*self.observer.store, &self.observer.key, row, wanted)
-            .await
-            .map_err(|error| error.failure())
+        Ok(self.observer.shared.row_slots(&row.id, |_| true).await?)
     }
 
     /// Fills in the properties' secrets. A secret whose plaintext is unavailable counts as unknown. Also returns the
@@ -153,7 +137,9 @@ impl<'a> SecretResolver<'a> {
                     let joined = self.join(pieces, &slot, &mut secrets).await?;
                     secrets.insert(slot, joined);
                 }
-                (None, Some(row)) => secrets.extend(self.slots(row, |stored| *stored == slot).await?),
+                (None, Some(row)) => {
+                    secrets.extend(self.observer.shared.row_slots(row, |stored| *stored == slot).await?);
+                }
                 (None, None) => {}
             }
         }
@@ -233,21 +219,27 @@ impl<'a> SecretResolver<'a> {
         let mut value = secret_source.path.get(properties.expose()).filter(|value| !value.is_null()).cloned();
         // A provider never returns a write-only value, so fall back to the copy that the row stores.
         if let (None, Some(row), Some(slot)) = (&value, &secret_source.row, &secret_source.written) {
-            value = self.slots(row, |stored| stored == slot).await?.remove(slot).map(Secret::into_exposed);
+            value = self
+                .observer
+                .shared
+                .row_slots(row, |stored| stored == slot)
+                .await?
+                .remove(slot)
+                .map(Secret::into_exposed);
         }
         Ok(value.and_then(|value| select(value, secret_source.json.as_ref())).map(Secret::new))
     }
 
     /// Reads an object's properties, including its secrets.
     async fn read_unredacted(&self, secret_source: &SecretSource) -> Result<Arc<Secret<Json>>, Failure> {
-        let choice = self.observer.versions().for_reading(&secret_source.stack).await;
+        let choice = self.observer.shared.versions().for_reading(&secret_source.stack).await;
         choice.scope(self.read_as_chosen(secret_source)).await
     }
 
     /// Does the read for [`Self::read_unredacted`], once the provider versions of the secret source's stack are in effect.
     async fn read_as_chosen(&self, secret_source: &SecretSource) -> Result<Arc<Secret<Json>>, Failure> {
         let SecretSource { type_name, native_id, target, stack, .. } = secret_source;
-        let plugin = self.observer.registry.require(type_name)?;
+        let plugin = self.observer.shared.registry.require(type_name)?;
         let private =
             self.private(&*plugin, secret_source.row.as_ref(), type_name, target, native_id).await?;
         let config = if plugin.abilities(type_name).data_source {
@@ -282,22 +274,4 @@ fn unavailable(secret_source: &SecretSource, why: &str) -> Failure {
         ErrorCode::SecretUnavailable,
         format!("a secret of `{}` is needed, but {why}", secret_source.label),
     )
-}
-
-impl Observer {
-    /// The private bytes that a row stores for an object; `None` if its type has none.
-    pub(crate) async fn stored_private(
-        &self,
-        plugin: &dyn ResourcePlugin,
-        row: &RowId,
-        type_name: &TypeName,
-        native_id: &NativeId,
-    ) -> Result<Option<Private>, Failure> {
-        if !plugin.abilities(type_name).keeps_private() {
-            return Ok(None);
-        }
-        private::stored(&*self.store, &self.key, row, type_name, native_id)
-            .await
-            .map_err(|error| error.failure())
-    }
 }

@@ -12,13 +12,12 @@ impl OwnerSearch {
         let project = &self.plan.project;
         let target = self.target_of(RowObject { row, object }, project).await;
         let target = target.map_err(|error| Failure::new(ErrorCode::InternalError, error.to_string()))?;
-        let Some((target, plugin)) = target.zip(self.observer.registry.plugin(&object.type_name)) else {
+        let Some((target, plugin)) = target.zip(self.shared.registry.plugin(&object.type_name)) else {
             return Ok(());
         };
         let deleted =
             ManagedObject::new(object.type_name.clone(), Some(object.native_id.clone()), Fate::Deleted);
-        let all =
-            self.observer.contents(project, &self.actor, &*plugin, &target.into(), vec![deleted]).await?;
+        let all = self.observer.contents(&*plugin, &target.into(), vec![deleted]).await?;
         let Some(first) = all.iter().find_map(|contents| contents.unmanaged.first()) else { return Ok(()) };
         let message = format!("kept, because it contains unmanaged objects, such as {first}.");
         Err(Failure { code: ErrorCode::UnmanagedContents.as_str().to_owned(), message, meta: None })

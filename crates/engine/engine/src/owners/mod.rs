@@ -21,8 +21,8 @@ mod retyped;
 mod side_effects;
 mod surviving_objects;
 
-use crate::Hooks;
 use crate::reads::observe::Observer;
+use crate::shared::Shared;
 use crate::targets::ConfigCache;
 use evidence::{are_alike, compare_records, has_identity, is_specific, mark, provider_id};
 use formwork_core_model::{
@@ -30,7 +30,7 @@ use formwork_core_model::{
     PinnedType, Plan, ResourceKind, Row, RowId, Sameness, StepId, TypeName, Undo, same,
 };
 use formwork_engine_core::{OtherOwner, namespace_of, object_for_step};
-use formwork_plugin::{CallContext, EXISTED};
+use formwork_plugin::EXISTED;
 use formwork_rules::{Backoff, without_id_suffix};
 use formwork_store_core::{OwnedObject, StoreError, StoredObject};
 use futures_util::future::BoxFuture;
@@ -58,10 +58,9 @@ const BACKOFF: Backoff = Backoff::from_millis(200, 10_000);
 
 /// The searches for the objects that one plan creates or deletes. Nothing is changed or stored.
 pub struct OwnerSearch {
+    shared: Arc<Shared>,
     observer: Observer,
-    hooks: Arc<dyn Hooks>,
     plan: Arc<Plan>,
-    actor: ActorId,
     asker: Asker,
     /// The types whose providers plan, and of which the plan may delete an object.
     indexed: BTreeSet<TypeName>,
@@ -113,13 +112,8 @@ struct ObjectToDelete<'a> {
 }
 
 impl OwnerSearch {
-    pub(crate) fn new(
-        observer: Observer,
-        hooks: Arc<dyn Hooks>,
-        plan: Arc<Plan>,
-        actor: ActorId,
-        asker: Asker,
-    ) -> Self {
+    /// Prepares the searches. `asker` limits the stacks that they may reach and name.
+    pub(crate) fn new(shared: &Arc<Shared>, plan: Arc<Plan>, actor: ActorId, asker: Asker) -> Self {
         let deleting =
             plan.steps.iter().filter(|step| step.deletes_object() || step.undo == Undo::DeleteCreated);
         let mut indexed: BTreeSet<TypeName> = deleting.map(|step| step.type_name.clone()).collect();
@@ -128,10 +122,9 @@ impl OwnerSearch {
         let named = indexed.iter().filter(|type_name| !plan.is_group(type_name)).chain(created);
         let namespaces = named.map(|type_name| namespace_of(type_name).to_owned()).collect();
         Self {
-            observer,
-            hooks,
+            shared: Arc::clone(shared),
+            observer: Observer { is_locating: true, ..Observer::new(shared, plan.project.clone(), actor) },
             plan,
-            actor,
             asker,
             indexed,
             index: Mutex::default(),
@@ -206,7 +199,7 @@ impl OwnerSearch {
     /// One attempt of [`find`](Self::find): collects candidates by native id and by properties, then compares each.
     async fn owners(&self, deleted: &ObjectToDelete<'_>) -> Result<Vec<OtherOwner>, SearchError> {
         let RowObject { row: own, object } = deleted.held;
-        let reader = self.observer.store.reader();
+        let reader = self.shared.store.reader();
         let mut candidates = BTreeSet::new();
         if !object.native_id.as_str().is_empty() {
             let owned =
@@ -277,8 +270,8 @@ impl OwnerSearch {
 
     /// Indexes the rows of all stacks of the project. Returns whether any has an object of the plan's providers.
     async fn load(&self) -> Result<bool, StoreError> {
-        let reader = self.observer.store.reader();
-        let mut stacks = BTreeSet::from_iter(self.hooks.stacks(&self.plan.project).await?);
+        let reader = self.shared.store.reader();
+        let mut stacks = BTreeSet::from_iter(self.shared.hooks.stacks(&self.plan.project).await?);
         stacks.extend(self.plan.stacks.iter().map(|stack| stack.id.clone()));
         for stack in stacks {
             match reader.rows(&stack).await {
@@ -307,7 +300,7 @@ impl OwnerSearch {
         if !(has_same_id || has_synthetic_id(own) || has_synthetic_id(other)) {
             return Ok(None);
         }
-        let record = self.observer.store.reader().object(other.row.stack.as_str()).await?;
+        let record = self.shared.store.reader().object(other.row.stack.as_str()).await?;
         let project = record
             .as_ref()
             .and_then(|record| record.project.clone())
@@ -512,8 +505,7 @@ impl OwnerSearch {
         held: RowObject<'_>,
         target: Option<&Row>,
     ) -> Observation {
-        let mut context =
-            CallContext::observing(self.plan.project.clone(), self.actor.clone(), self.observer.clock.now());
+        let mut context = self.observer.context(0);
         // Otherwise a group would log in again, and its calls would not count against the operation's limit.
         if let Asker::Run(operation, _) = &self.asker
             && self.is_planned(held.row)

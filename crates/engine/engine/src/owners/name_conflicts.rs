@@ -258,11 +258,7 @@ impl OwnerSearch {
     /// compare.
     pub fn has_seen_group(&self) -> bool {
         let index = self.names();
-        index
-            .types
-            .iter()
-            .chain(&index.other_types)
-            .any(|type_name| self.observer.registry.is_group(type_name))
+        index.types.iter().chain(&index.other_types).any(|type_name| self.shared.registry.is_group(type_name))
     }
 
     /// The check before a call, if that is a create whose name or place the plan did not know, or which was planned before
@@ -401,7 +397,7 @@ impl OwnerSearch {
         id: &RowId,
     ) -> Result<Option<NameConflict>, StoreError> {
         let PlannedCreate { step, side } = claim;
-        let Some(row) = self.observer.store.reader().row(id).await? else { return Ok(None) };
+        let Some(row) = self.shared.store.reader().row(id).await? else { return Ok(None) };
         let Some(object) = &row.current else { return Ok(None) };
         let Some(pinned) = self.plan.types.get(&step.type_name) else { return Ok(None) };
         let other = RowObject { row: &row, object };
@@ -532,7 +528,7 @@ impl OwnerSearch {
         let subject = self.subject(own, described(own.object)).await?;
         let names = self.names_of(&[&subject]).await.pop().unwrap_or_default();
         let side = ComparedObject { stack: &own.row.stack, subject, endpoint: None, may_connect: true };
-        let reader = self.observer.store.reader();
+        let reader = self.shared.store.reader();
         let mut owners = Vec::new();
         for name in names.iter().filter(|name| name.extent != NameExtent::Derived) {
             let earlier = owners.len();

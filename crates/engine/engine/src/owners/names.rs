@@ -192,13 +192,13 @@ impl OwnerSearch {
 
     /// Asks the plugin of some objects for their identities. A failure counts as none.
     async fn identities(&self, subjects: &[&NamedObject]) -> Vec<ObjectIdentity> {
-        let plugin = subjects.iter().find_map(|subject| self.observer.registry.plugin(&subject.type_name));
+        let plugin = subjects.iter().find_map(|subject| self.shared.registry.plugin(&subject.type_name));
         let Some(plugin) = plugin else { return Vec::new() };
         let resource = |subject: &&NamedObject| {
             ResourceProperties::new(subject.type_name.clone(), subject.properties.clone())
         };
         let resources = subjects.iter().map(resource).collect();
-        let answer = self.observer.identities(&self.plan.project, &self.actor, &*plugin, resources).await;
+        let answer = self.observer.identities(&*plugin, resources).await;
         // A plugin need not know this call, and one that is away fails the create or the delete too.
         answer.unwrap_or_else(|failure| {
             tracing::debug!(reason = failure.message, "a plugin does not identify its objects");

@@ -189,7 +189,7 @@ impl OwnerSearch {
         let record = self.record_of(target, may_ask).await?;
         let variables = record.variables_of(&row.stack, &object.echo).unwrap_or_default();
         let place = self.place_at(target, &record.scope.unwrap_or_default()).with_variables(variables);
-        Ok(place.of_object(object.type_name.as_str(), Some(&object.echo), self.observer.registry.hints()))
+        Ok(place.of_object(object.type_name.as_str(), Some(&object.echo), self.shared.registry.hints()))
     }
 
     /// The place of a side whose target has this scope.
@@ -198,12 +198,12 @@ impl OwnerSearch {
         place.unwrap_or_default().of_object(
             side.subject.type_name.as_str(),
             None,
-            self.observer.registry.hints(),
+            self.shared.registry.hints(),
         )
     }
 
     fn place_at(&self, target: &Row, scope: &Scope) -> Place {
-        let mut place = Place::of_row(target, self.observer.registry.hints());
+        let mut place = Place::of_row(target, self.shared.registry.hints());
         place.name = self.place_name(target);
         place.with_scope(scope.as_str())
     }
@@ -219,7 +219,7 @@ impl OwnerSearch {
         if let Some(scope) = known.declared_scopes.get(&endpoint.row.label) {
             return Ok(scope.clone());
         }
-        let reported = self.observer.scope(&self.plan.project, &self.actor, endpoint, Share::Whole).await;
+        let reported = self.observer.scope(endpoint, Share::Whole).await;
         let scope = reported.and_then(Result::ok).unwrap_or_default();
         known.declared_scopes.insert(endpoint.row.label.clone(), scope.clone());
         Ok(scope)
@@ -257,7 +257,7 @@ impl OwnerSearch {
         if name.as_str().is_empty() {
             return Ok(None);
         }
-        let reader = self.observer.store.reader();
+        let reader = self.shared.store.reader();
         let key = (stack.clone(), name.clone());
         let mut known = self.targets.lock().await;
         if let Some(id) = known.rows.get(&key).cloned() {
@@ -279,15 +279,14 @@ impl OwnerSearch {
         if let Some(record) = known.records.get(&key) {
             return Ok(record.clone());
         }
-        let mut record = ScopeRecord::read_effective(&*self.observer.store.reader(), target).await?;
+        let mut record = ScopeRecord::read_effective(&*self.shared.store.reader(), target).await?;
         if record.scope.is_none() {
             if !may_ask {
                 // Not remembered: another row of that target may be within reach.
                 return Ok(record);
             }
             let endpoint = target.clone().into();
-            let reported =
-                self.observer.scope(&self.plan.project, &self.actor, &endpoint, Share::Whole).await;
+            let reported = self.observer.scope(&endpoint, Share::Whole).await;
             record.scope = reported.and_then(Result::ok);
         }
         Ok(known.records.entry(key).or_insert(record).clone())

@@ -53,7 +53,9 @@ impl OwnerSearch {
         }
         let reach = match &self.asker {
             Asker::Plan(reach) => reach,
-            Asker::Run(operation, reach) => reach.get_or_try_init(|| self.hooks.reach(operation)).await?,
+            Asker::Run(operation, reach) => {
+                reach.get_or_try_init(|| self.shared.hooks.reach(operation)).await?
+            }
         };
         Ok(reach.includes(&row.stack))
     }

@@ -31,7 +31,7 @@ impl OwnerSearch {
         if similar.is_empty() || id.is_empty() || self.plan.kind == OperationKind::Delete {
             return Ok(None);
         }
-        for row in &self.observer.store.reader().rows(&own.row.stack).await? {
+        for row in &self.shared.store.reader().rows(&own.row.stack).await? {
             let is_suspect =
                 |object: &&Object| similar.contains(&&object.type_name) && self.bare_id(object) == id;
             let Some(object) = row.current.as_ref().filter(is_suspect) else { continue };

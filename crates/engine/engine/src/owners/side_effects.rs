@@ -158,7 +158,8 @@ impl SideEffects {
             }
             values.add_type(row.type_name.as_str(), neighbour.type_name.as_str());
             if row.type_name == neighbour.type_name
-                && let Some(content) = self.calls.registry.hints().content_attribute(row.type_name.as_str())
+                && let Some(content) =
+                    self.calls.shared.registry.hints().content_attribute(row.type_name.as_str())
             {
                 values.add_attribute(&content.attribute);
             }
@@ -193,7 +194,7 @@ impl SideEffects {
 
     /// The name by which a row shares its content with others, such as the secret of a version.
     fn content_holder(&self, row: &Row) -> Option<String> {
-        let content = self.calls.registry.hints().content_attribute(row.type_name.as_str())?;
+        let content = self.calls.shared.registry.hints().content_attribute(row.type_name.as_str())?;
         let name = row.current.as_ref()?.sent.at(&Path::of([content.shared_by.as_deref()?]))?;
         name.masked().as_str().map(str::to_owned)
     }

@@ -138,7 +138,7 @@ impl SurvivingObjects {
     async fn read_queued(&self, type_name: &TypeName) {
         let mut before = self.before.lock().await;
         let ids = self.queue.lock().unread.remove(type_name).unwrap_or_default();
-        let reader = self.search.observer.store.reader();
+        let reader = self.search.shared.store.reader();
         let mut rows = Vec::new();
         for id in ids {
             rows.extend(reader.row(&id).await.ok().flatten().filter(|row| row.intent.is_none()));
@@ -167,7 +167,7 @@ impl SurvivingObjects {
     async fn damage(&self, remaining: BTreeSet<RowId>) -> Option<Failure> {
         let mut before = std::mem::take(&mut *self.before.lock().await);
         before.retain(|id, _| remaining.contains(id));
-        let reader = self.search.observer.store.reader();
+        let reader = self.search.shared.store.reader();
         let mut rows = Vec::new();
         for (id, baseline) in &before {
             match reader.row(id).await {

@@ -9,10 +9,8 @@ use crate::reads::observe::Observer;
 use crate::reads::scope::Endpoint;
 use crate::secrets::inject::{FilledProperties, without_secrets};
 use crate::targets::TargetLocation;
-use formwork_core_model::{
-    Action, ActorId, ErrorCode, Failure, Json, Plan, Planned, ProjectId, Step, Stored,
-};
-use formwork_plugin::{CallContext, Contents, ContentsRequest, Fate, ManagedObject, ResourcePlugin};
+use formwork_core_model::{Action, ErrorCode, Failure, Json, Plan, Planned, Step, Stored};
+use formwork_plugin::{Contents, ContentsRequest, Fate, ManagedObject, ResourcePlugin};
 
 /// How long a plugin may take for all the deletes at one target, in milliseconds.
 const TIMEOUT_MILLIS: u64 = 60_000;
@@ -55,18 +53,15 @@ impl Observer {
     /// Asks a plugin which other objects are lost with the deleted ones. Its texts are redacted and truncated.
     pub(crate) async fn contents(
         &self,
-        project: &ProjectId,
-        actor: &ActorId,
+
         plugin: &dyn ResourcePlugin,
         target: &Endpoint,
         objects: Vec<ManagedObject>,
     ) -> Result<Vec<Contents>, Failure> {
-        let providers = self.providers(project, actor);
-        let config = TargetLocation::of_row(Some(&target.row)).config(&providers, &target.secrets).await?;
+        let config = TargetLocation::of_row(Some(&target.row)).config(self, &target.secrets).await?;
         let _turn = Requester::turn().await;
-        self.rates.bucket(plugin).acquire(Share::Whole).await;
-        let context =
-            CallContext::observing(project.clone(), actor.clone(), self.clock.now().plus(TIMEOUT_MILLIS));
+        self.shared.rates.bucket(plugin).acquire(Share::Whole).await;
+        let context = self.context(TIMEOUT_MILLIS);
         let fates: Vec<Fate> = objects.iter().map(|object| object.fate).collect();
         let call = plugin.list_contents(&context, ContentsRequest::new(config.for_plugin(plugin), objects));
         let response = bounded(plugin.namespace(), TIMEOUT_MILLIS, call).await;

@@ -198,13 +198,12 @@ impl Observer {
         // A type that the filters exclude entirely need not be listed.
         let (wanted, excluded): (Vec<TypeName>, Vec<TypeName>) =
             std::mem::take(&mut request.types).into_iter().partition(|type_name| {
-                let plugin = self.registry.plugin(type_name);
+                let plugin = self.shared.registry.plugin(type_name);
                 plugin.is_none_or(|plugin| !excludes_all(&plugin.discovery_filters(), type_name))
             });
         request.types = wanted;
         let location = crate::targets::TargetLocation::of_row(request.target.as_ref());
-        let providers = self.providers(&request.project, &request.actor);
-        let config = location.config(&providers, &BTreeMap::new()).await;
+        let config = location.config(self, &BTreeMap::new()).await;
         let config = match config {
             Ok(config) => config,
             Err(failure) => {
@@ -223,7 +222,7 @@ impl Observer {
         let run = DiscoveryRun {
             observer: self,
             request: &request,
-            hints: self.registry.hints().discovery(),
+            hints: self.shared.registry.hints().discovery(),
             target: &target,
             config: &config,
             labels: Labels::new(&request.labels),
@@ -382,7 +381,7 @@ impl DiscoveryRun<'_> {
             self.discovery.unlistable.push(type_name.clone());
             return Ok(());
         }
-        let plugin = self.observer.registry.require(type_name)?;
+        let plugin = self.observer.shared.registry.require(type_name)?;
         if let Some(setting) = self.hints.hidden_by.get(type_name)
             && setting.when.iter().all(|key| self.config.for_plugin(&*plugin).expose()[key] == true)
         {
@@ -573,11 +572,11 @@ impl DiscoveryRun<'_> {
         places.extend(self.request.secret_paths.paths(type_name, &item.native_id).cloned());
         let mut redactor = Arc::clone(&self.config.redactor);
         for (path, value) in
-            self.request.secret_paths.recognise(type_name, &item.properties, &self.observer.key)
+            self.request.secret_paths.recognise(type_name, &item.properties, &self.observer.shared.key)
         {
             // The object may repeat the secret in other properties, or have checksums of it.
             Arc::make_mut(&mut redactor).add(value);
-            for content in self.observer.registry.hints().contents(type_name) {
+            for content in self.observer.shared.registry.hints().contents(type_name) {
                 if content.spelling_paths().contains(&path) {
                     places.extend(content.checksum_paths());
                 }
@@ -585,7 +584,7 @@ impl DiscoveryRun<'_> {
             places.insert(path);
         }
         let secrecy =
-            Secrecy { places: &places, redactor: &redactor, declared: None, key: &self.observer.key };
+            Secrecy { places: &places, redactor: &redactor, declared: None, key: &self.observer.shared.key };
         conceal(item.properties.clone(), &[], secrecy)
     }
 }

@@ -72,7 +72,7 @@ impl TypeScan<'_> {
     fn read_pause(&self) -> u64 {
         let is_regular = self.request.actor.as_str() == DISCOVERY_ACTOR;
         let percent = if is_regular { REGULAR_PERCENT } else { REQUESTED_PERCENT };
-        let read_millis = self.observer.registry.hints().discovery().read_millis.get(self.type_name);
+        let read_millis = self.observer.shared.registry.hints().discovery().read_millis.get(self.type_name);
         read_millis.map_or(0, |millis| millis * 100 / percent)
     }
 
@@ -83,7 +83,7 @@ impl TypeScan<'_> {
         scopes: Vec<ListScope>,
     ) -> (Vec<ListedObject>, Option<QueryError>) {
         let list_pause = self.read_pause() * READS_PER_LIST;
-        let until = self.observer.clock.now().plus(LISTING_MILLIS + list_pause * scopes.len() as u64);
+        let until = self.observer.shared.clock.now().plus(LISTING_MILLIS + list_pause * scopes.len() as u64);
         let target = self.target;
         let _batch = progress::batch(CallKind::Read, std::iter::repeat_n(target, scopes.len()));
         let mut listed = Vec::new();
@@ -192,14 +192,9 @@ impl TypeScan<'_> {
     }
 
     fn client(&self) -> QueryClient<'_> {
-        let Self { observer, request, .. } = self;
-        let now = observer.clock.now();
-        let context = CallContext {
-            trace: request.trace.clone(),
-            ..CallContext::observing(request.project.clone(), request.actor.clone(), now)
-        };
+        let context = CallContext { trace: self.request.trace.clone(), ..self.observer.context(0) };
         // Discovery must not slow down a deploy that uses the same provider.
-        observer.client(self.plugin, self.target, context, self.timeout_millis, Share::Spare)
+        self.observer.client(self.plugin, self.target, context, self.timeout_millis, Share::Spare)
     }
 }
 

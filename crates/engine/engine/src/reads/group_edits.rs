@@ -2,11 +2,11 @@
 //!
 //! A parcel carries objects from one edit to the next while they are moved.
 
+use crate::ObserveRequest;
 use crate::calls::answer::imported;
 use crate::concurrency::Purpose;
 use crate::reads::observe::Observer;
 use crate::secrets::to_digests::{Secrecy, SecretPlaces, conceal};
-use crate::{ObserveRequest, private};
 use formwork_core_model::group::{EDIT, Edit, Edited, PARCEL};
 use formwork_core_model::{ErrorCode, Failure, Json, NativeId, Row, Secret, SecretSlots, Stored};
 use formwork_plugin::{CallContext, ImportRequest, ImportSource, Private};
@@ -52,17 +52,15 @@ impl Observer {
             || Failure::new(ErrorCode::ValidationFailed, "its plugin cannot edit single objects");
         let group = request.rows.first().ok_or_else(unsupported)?;
         let object = group.current.as_ref().ok_or_else(unsupported)?;
-        let plugin = self.registry.require(&group.type_name)?;
-        let providers = self.providers(&request.project, &request.actor);
-        let configs = self.configs(&providers, &request.rows, &request.targets, &SecretSlots::new()).await;
+        let plugin = self.shared.registry.require(&group.type_name)?;
+        let configs = self.configs(&request.rows, &request.targets, &SecretSlots::new()).await;
         let config = configs.get(&(group.stack.clone(), object.target.clone())).cloned();
         let config = config.transpose()?.unwrap_or_default();
 
         let mut stored_bytes = None;
         if let Some((row, own)) = question.row.and_then(|row| Some((row, row.current.as_ref()?))) {
-            let loaded =
-                private::stored(&*self.store, &self.key, &row.id, &own.type_name, &own.native_id).await;
-            stored_bytes = loaded.map_err(|error| error.failure())?;
+            let loaded = self.shared.stored_private(&row.id, &own.type_name, &own.native_id).await;
+            stored_bytes = loaded?;
             // Without bytes, the plugin would take the group for a new one.
             if stored_bytes.is_none() {
                 let message =
@@ -82,7 +80,7 @@ impl Observer {
             trace: request.trace.clone(),
             stack: Some(group.stack.clone()),
             label: Some(group.label.clone()),
-            ..CallContext::observing(request.project.clone(), request.actor.clone(), self.clock.now())
+            ..self.context(0)
         };
         let ask = |context: CallContext| {
             let plugin = &*plugin;
@@ -99,7 +97,7 @@ impl Observer {
             places: &SecretPlaces::new(),
             redactor: &config.redactor,
             declared: None,
-            key: &self.key,
+            key: &self.shared.key,
         };
         Ok(EditAnswer {
             edited,

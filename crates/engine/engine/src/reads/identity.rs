@@ -4,8 +4,8 @@ use crate::calls::answer::response_or_failure;
 use crate::calls::bounded;
 use crate::reads::observe::Observer;
 use crate::secrets::redact::OperationRedactor;
-use formwork_core_model::{ActorId, ErrorCode, Failure, ProjectId, SecretSlots};
-use formwork_plugin::{CallContext, IdentifyRequest, ObjectIdentity, ResourcePlugin, ResourceProperties};
+use formwork_core_model::{ErrorCode, Failure, SecretSlots};
+use formwork_plugin::{IdentifyRequest, ObjectIdentity, ResourcePlugin, ResourceProperties};
 
 /// How long a plugin may take for one request, in milliseconds.
 const TIMEOUT_MILLIS: u64 = 60_000;
@@ -17,8 +17,7 @@ impl Observer {
     /// plugin gets no target and calls no provider, so the rate limit does not apply.
     pub(crate) async fn identities(
         &self,
-        project: &ProjectId,
-        actor: &ActorId,
+
         plugin: &dyn ResourcePlugin,
         resources: Vec<ResourceProperties>,
     ) -> Result<Vec<ObjectIdentity>, Failure> {
@@ -27,8 +26,7 @@ impl Observer {
         let mut first = 0;
         for batch in batches(resources, REQUEST_BYTES) {
             let count = batch.len();
-            let deadline = self.clock.now().plus(TIMEOUT_MILLIS);
-            let context = CallContext::observing(project.clone(), actor.clone(), deadline);
+            let context = self.context(TIMEOUT_MILLIS);
             let call = plugin.identify_objects(&context, IdentifyRequest::new(batch));
             let response = bounded(plugin.namespace(), TIMEOUT_MILLIS, call).await;
             for mut identity in response_or_failure(response, &redactor)? {

@@ -52,8 +52,7 @@ impl Observer {
     ) -> ImportAnswers {
         let _batch =
             progress::batch(CallKind::Read, progress::targets_to_read(&request.rows, &*request.types));
-        let providers = self.providers(&request.project, &request.actor);
-        let configs = self.configs(&providers, &request.rows, &request.targets, &SecretSlots::new()).await;
+        let configs = self.configs(&request.rows, &request.targets, &SecretSlots::new()).await;
         let mut asked = Vec::new();
         for row in &request.rows {
             let (Some(object), Some(question)) = (&row.current, questions.remove(&row.id)) else { continue };
@@ -77,14 +76,14 @@ impl Observer {
     ) -> Result<Option<ImportedObject>, Failure> {
         let _call = row.current.as_ref().map(|object| progress::call(CallKind::Read, &object.target.name));
         let config = config?;
-        let plugin = self.registry.require(&row.type_name)?;
+        let plugin = self.shared.registry.require(&row.type_name)?;
         let mut import = ImportRequest::new(row.type_name.clone(), config.for_plugin(&*plugin), source);
         import.wants_declaration = wants_declaration;
         let context = CallContext {
             trace: request.trace.clone(),
             stack: Some(row.stack.clone()),
             label: Some(row.label.clone()),
-            ..CallContext::observing(request.project.clone(), request.actor.clone(), self.clock.now())
+            ..self.context(0)
         };
         let ask = |context: CallContext| {
             let plugin = &*plugin;
@@ -96,7 +95,7 @@ impl Observer {
         let client = self.client(&*plugin, &target, context, timeout_millis, request.share);
         let answer = client.call_with_retries(&row.type_name, Purpose::Import, ask, imported).await;
         let answer = answer.map_err(|error| error.failure(&config.redactor))?;
-        let places = with_contents(row, self.registry.hints(), secret_paths.into_iter().collect());
+        let places = with_contents(row, self.shared.registry.hints(), secret_paths.into_iter().collect());
         Ok(answer.map(|answer| {
             // A provider may repeat a secret in other properties, as `tags_all` repeats a tag.
             let mut known = config.secrets.clone();
@@ -107,10 +106,10 @@ impl Observer {
                 places: &places,
                 redactor: &OperationRedactor::new(&known),
                 declared: None,
-                key: &self.key,
+                key: &self.shared.key,
             };
             let stored = conceal(answer.properties.clone(), &[], secrecy);
-            ImportedObject { answer, stored, at: self.clock.now() }
+            ImportedObject { answer, stored, at: self.shared.clock.now() }
         }))
     }
 }

@@ -19,12 +19,12 @@ pub(crate) mod recent;
 pub(crate) mod review;
 pub(crate) mod scope;
 
-use crate::Clock;
 use crate::calls::answer::{LiveProperties, QueryError, RawResponse, page, read_result};
 use crate::calls::bounded;
-use crate::calls::rate::{Rates, Share};
+use crate::calls::rate::Share;
 use crate::concurrency::{CallDescriptor, CallOutcome, Purpose, Requester};
 use crate::secrets::inject::without_secrets;
+use crate::shared::Shared;
 use crate::{log, private};
 use formwork_core_model::{
     Json, NativeId, OperationErrorCode, Secret, Stored, TargetName, Timestamp, TypeName, sha256_hex,
@@ -64,8 +64,7 @@ pub(crate) enum TimeLimit {
 pub(crate) struct QueryClient<'a> {
     pub(crate) plugin: &'a dyn ResourcePlugin,
     pub(crate) target: TargetName,
-    pub(crate) rates: &'a Rates,
-    pub(crate) clock: &'a dyn Clock,
+    pub(crate) shared: &'a Shared,
     /// The context of the calls. Its deadline and attempt are set for each call.
     pub(crate) context: CallContext,
     pub(crate) time_limit: TimeLimit,
@@ -93,7 +92,7 @@ impl QueryClient<'_> {
             let bytes = bytes.cloned();
             async move { private::read(self.plugin, &context, request, bytes).await }
         };
-        let inputs = ReadInputs::new(self.plugin, &self.rates.writes, request, bytes);
+        let inputs = ReadInputs::new(self.plugin, &self.shared.rates.writes, request, bytes);
         let requester = Requester::current();
         let interpret = |raw: RawResponse<WithPrivate<ReadResult>>| {
             if self.context.operation.is_none()
@@ -125,7 +124,7 @@ impl QueryClient<'_> {
             if request.page_token.is_none() {
                 return Ok(());
             }
-            if self.clock.now() >= until {
+            if self.shared.clock.now() >= until {
                 return Err(QueryError::ListIncomplete("listing did not finish in time".to_owned()));
             }
         }
@@ -166,7 +165,7 @@ impl QueryClient<'_> {
     where
         F: Future<Output = Result<R, PluginError>>,
     {
-        let bucket = self.rates.bucket(self.plugin);
+        let bucket = self.shared.rates.bucket(self.plugin);
         let subject = CallDescriptor {
             plugin: self.plugin,
             project: &self.context.project,
@@ -179,12 +178,12 @@ impl QueryClient<'_> {
         let mut attempt = 0;
         loop {
             // Wait for the concurrency limit and then for the rate limit. The first wait extends an overall deadline.
-            let asked_at = self.clock.now();
-            let request = self.rates.gates.request(subject, Requester::current(), self.share);
+            let asked_at = self.shared.clock.now();
+            let request = self.shared.rates.gates.request(subject, Requester::current(), self.share);
             let mut turn = request.granted().instrument(span.clone()).await;
-            let waited = self.clock.now().since(asked_at);
+            let waited = self.shared.clock.now().since(asked_at);
             bucket.acquire(self.share).instrument(span.clone()).await;
-            let now = self.clock.now();
+            let now = self.shared.clock.now();
             let deadline = match self.time_limit {
                 TimeLimit::PerCall(millis) => now.plus(millis),
                 TimeLimit::Overall(deadline) => deadline.plus(waited),
@@ -211,7 +210,7 @@ impl QueryClient<'_> {
             let pause = BACKOFF.delay(attempt);
             // Return the provider's error rather than sleep past the deadline.
             if let TimeLimit::Overall(deadline) = self.time_limit
-                && Duration::from_millis(deadline.since(self.clock.now())) <= pause
+                && Duration::from_millis(deadline.since(self.shared.clock.now())) <= pause
             {
                 return result;
             }

@@ -2,25 +2,22 @@
 //!
 //! An observation is the result of one such read.
 
+use crate::ObserveRequest;
 use crate::calls::answer::{LiveProperties, QueryError};
-use crate::calls::rate::{Rates, Share};
+use crate::calls::rate::Share;
 use crate::concurrency::Requester;
 use crate::private::FreshPrivate;
 use crate::progress::{self, CallKind};
 use crate::reads::{QueryClient, TimeLimit, read_request};
-use crate::secrets::fetch::SecretFetcher;
 use crate::secrets::redact::OperationRedactor;
 use crate::secrets::to_digests::{Secrecy, SecretPlaces, secret_inputs, secret_places, with_contents};
-use crate::slots::open_row_slots;
+use crate::shared::Shared;
 use crate::targets::{Config, ConfigCache, TargetLocation, target_row};
-use crate::versions::Versions;
-use crate::{Clock, ObserveRequest, Registry};
 use formwork_core_model::{
-    ActorId, ErrorCode, Failure, InstanceKey, NativeId, Object, Observation, OperationErrorCode, Plan,
-    ProjectId, Row, RowId, SecretSlots, StackId, Step, Stored, TargetName, TargetRev, TypeCapabilities, same,
+    ActorId, ErrorCode, Failure, NativeId, Object, Observation, OperationErrorCode, Plan, ProjectId, Row,
+    RowId, SecretSlots, StackId, Step, Stored, TargetName, TargetRev, TypeCapabilities, same,
 };
 use formwork_plugin::{CallContext, ResourcePlugin};
-use formwork_store_core::Store;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -31,13 +28,15 @@ const TIMEOUT_MILLIS: u64 = 30_000;
 /// timeout only when it leaves the queue.
 const PROVIDER_TURNS: u64 = 12;
 
-/// Makes the read-only plugin calls that are not part of an operation.
+/// Makes the read-only plugin calls of one caller that are no step of an operation, such as those that fetch the
+/// secrets of a target.
+#[derive(Clone)]
 pub(crate) struct Observer {
-    pub(crate) store: Arc<dyn Store>,
-    pub(crate) registry: Arc<Registry>,
-    pub(crate) rates: Arc<Rates>,
-    pub(crate) clock: Arc<dyn Clock>,
-    pub(crate) key: InstanceKey,
+    pub(crate) shared: Arc<Shared>,
+    pub(crate) project: ProjectId,
+    pub(crate) actor: ActorId,
+    /// How many data sources wait for the configuration that is being resolved.
+    pub(crate) depth: u8,
     /// Collects the private bytes that reads return, and supplies them for objects that have none stored.
     pub(crate) fresh: Option<Arc<FreshPrivate>>,
     /// Whether a read only asks if an object is at a target. One that fails with `ALREADY_EXISTS` says that the object is
@@ -76,15 +75,25 @@ type Configs = BTreeMap<(StackId, TargetRev), Result<Config, Failure>>;
 type RowsByTarget = BTreeMap<TargetName, Vec<(Row, ReadLimits)>>;
 
 impl Observer {
+    pub(crate) fn new(shared: &Arc<Shared>, project: ProjectId, actor: ActorId) -> Self {
+        Self { shared: Arc::clone(shared), project, actor, depth: 0, fresh: None, is_locating: false }
+    }
+
+    /// The context of a call that may take this long from now.
+    pub(crate) fn context(&self, timeout_millis: u64) -> CallContext {
+        let deadline = self.shared.clock.now().plus(timeout_millis);
+        CallContext::observing(self.project.clone(), self.actor.clone(), deadline)
+    }
+
     /// Reads the rows' current objects. `known` has the secrets of targets that are not stored yet.
     pub(crate) async fn observe(
         &self,
         request: ObserveRequest,
         known: &SecretSlots,
     ) -> BTreeMap<RowId, Observation> {
-        let ObserveRequest { project, actor, trace, rows, targets, types, share } = request;
+        let ObserveRequest { project, trace, rows, targets, types, share, .. } = request;
         let _batch = progress::batch(CallKind::Read, progress::targets_to_read(&rows, &*types));
-        let configs = self.configs(&self.providers(&project, &actor), &rows, &targets, known).await;
+        let configs = self.configs(&rows, &targets, known).await;
         let mut readable = RowsByTarget::new();
         for row in rows {
             let Some(object) = &row.current else { continue };
@@ -100,10 +109,7 @@ impl Observer {
         }
         let configs = &configs;
         let read = |(row, limits): (Row, ReadLimits)| {
-            let context = CallContext {
-                trace: trace.clone(),
-                ..CallContext::observing(project.clone(), actor.clone(), self.clock.now())
-            };
+            let context = CallContext { trace: trace.clone(), ..self.context(0) };
             async move {
                 let object = row.current.as_ref()?;
                 let config = configs.get(&(row.stack.clone(), object.target.clone())).cloned();
@@ -113,8 +119,8 @@ impl Observer {
             }
         };
         let later = self.take_groups_that_wait(&mut readable);
-        let mut seen = self.rates.gates.query_all(&project, readable, &read).await;
-        seen.extend(self.rates.gates.query_all(&project, later, &read).await);
+        let mut seen = self.shared.rates.gates.query_all(&project, readable, &read).await;
+        seen.extend(self.shared.rates.gates.query_all(&project, later, &read).await);
         seen.into_iter().flatten().collect()
     }
 
@@ -122,14 +128,15 @@ impl Observer {
     /// its own, which the limit of those objects does not count.
     fn take_groups_that_wait(&self, readable: &mut RowsByTarget) -> RowsByTarget {
         let may_not_retry = |(row, _): &(Row, ReadLimits)| {
-            self.registry
+            self.shared
+                .registry
                 .plugin(&row.type_name)
-                .is_some_and(|plugin| self.rates.gates.may_not_retry(&*plugin))
+                .is_some_and(|plugin| self.shared.rates.gates.may_not_retry(&*plugin))
         };
         let mut later = RowsByTarget::new();
         for (target, rows) in readable {
             if rows.iter().any(may_not_retry) {
-                let groups = rows.extract_if(.., |(row, _)| self.registry.is_group(&row.type_name));
+                let groups = rows.extract_if(.., |(row, _)| self.shared.registry.is_group(&row.type_name));
                 later.insert(target.clone(), groups.collect());
             }
         }
@@ -147,8 +154,7 @@ impl Observer {
         context: CallContext,
     ) -> Observation {
         let location = TargetLocation::new(&object.target, target);
-        let providers = self.providers(&context.project, &context.actor);
-        let config = cache.config(&location, &providers, &SecretSlots::new(), &|_| {}).await;
+        let config = cache.config(&location, self, &SecretSlots::new(), &|_| {}).await;
         let TypeCapabilities { timeout_millis, settle_millis, .. } = *capabilities;
         let limits = ReadLimits { timeout_millis, settle_millis, share: Share::Whole };
         self.observe_object(row, object, config, limits, context).await
@@ -167,7 +173,7 @@ impl Observer {
         let _call = progress::call(CallKind::Read, &object.target.name);
         match config {
             Ok(config) => {
-                let choice = self.versions().for_reading(&row.stack).await;
+                let choice = self.shared.versions().for_reading(&row.stack).await;
                 choice.scope(self.read_settled(row, object, config, limits, context)).await
             }
             Err(failure) => not_queried(row, failure),
@@ -205,8 +211,8 @@ impl Observer {
         ReadLimits { timeout_millis, share, .. }: ReadLimits,
         context: CallContext,
     ) -> Observation {
-        let Some(plugin) = self.registry.plugin(&object.type_name) else {
-            return not_queried(row, self.registry.missing(&object.type_name));
+        let Some(plugin) = self.shared.registry.plugin(&object.type_name) else {
+            return not_queried(row, self.shared.registry.missing(&object.type_name));
         };
         let target_config = Requester::current().with_declared_root(&row.id, config.for_plugin(&*plugin));
         let request = read_request(&object.type_name, &object.native_id, target_config, Some(&object.echo));
@@ -217,7 +223,7 @@ impl Observer {
             ..context
         };
         let Object { type_name, native_id, target, .. } = object;
-        let private = match self.stored_private(&*plugin, &row.id, type_name, native_id).await {
+        let private = match self.shared.private_of(&*plugin, &row.id, type_name, native_id).await {
             Ok(stored) => stored.or_else(|| self.fresh.as_ref()?.get(type_name, &target.name, native_id)),
             Err(failure) => return not_queried(row, failure),
         };
@@ -249,17 +255,17 @@ impl Observer {
         mut shown: LiveProperties,
         redactor: &OperationRedactor,
     ) -> Observation {
-        if object.sent.as_plain().is_none() && !self.registry.has_complete_reads(&object.type_name) {
+        if object.sent.as_plain().is_none() && !self.shared.registry.has_complete_reads(&object.type_name) {
             shown.add_unread_secrets(&object.sent, &object.echo);
         }
-        let mut places = secret_places(row, self.registry.hints());
+        let mut places = secret_places(row, self.shared.registry.hints());
         // A secret may have moved within a list, so its new position must be concealed too.
-        formwork_planner::follow_moved(&object.echo, &shown.properties, &self.key, &mut places);
+        formwork_planner::follow_moved(&object.echo, &shown.properties, &self.shared.key, &mut places);
         Observation::Present {
             row: row.id.clone(),
             native_id: object.native_id.clone(),
             properties: shown.concealed(self.secrecy(&places, redactor)),
-            at: self.clock.now(),
+            at: self.shared.clock.now(),
         }
     }
 
@@ -273,13 +279,12 @@ impl Observer {
         rows: &[Row],
         native_id: &NativeId,
     ) -> Result<Option<Stored>, Failure> {
-        let plugin = self.registry.require(&step.type_name)?;
+        let plugin = self.shared.registry.require(&step.type_name)?;
         let timeout = plan.types.get(&step.type_name).map(|pinned| pinned.capabilities.timeout_millis);
         let timeout_millis = timeout.unwrap_or(TIMEOUT_MILLIS);
         let target = target_row(rows.iter(), &step.stack, &step.target.name);
         let location = TargetLocation::new(&step.target, target);
-        let config =
-            location.config(&self.providers(&plan.project, &context.actor), &SecretSlots::new()).await?;
+        let config = location.config(self, &SecretSlots::new()).await?;
         let sent = row.intent.as_ref().map(|intent| &intent.sent);
         let request = read_request(&step.type_name, native_id, config.for_plugin(&*plugin), sent);
         let context = CallContext { label: Some(step.label.clone()), ..context };
@@ -289,9 +294,9 @@ impl Observer {
             Err(error) => return Err(self.failure(row, config.secrets, &error).await),
         };
         // The intent also has the references that turned out to be secret.
-        let mut places = secret_places(row, self.registry.hints());
+        let mut places = secret_places(row, self.shared.registry.hints());
         places.extend(step.inputs.iter().flat_map(secret_inputs));
-        let places = with_contents(row, self.registry.hints(), places);
+        let places = with_contents(row, self.shared.registry.hints(), places);
         Ok(shown.map(|shown| shown.concealed(self.secrecy(&places, &config.redactor))))
     }
 
@@ -306,25 +311,11 @@ impl Observer {
     ) -> QueryClient<'a> {
         let turns = if plugin.provider_version().is_some() { PROVIDER_TURNS } else { 1 };
         let time_limit = TimeLimit::PerCall(timeout_millis.saturating_mul(turns));
-        QueryClient {
-            plugin,
-            target: target.clone(),
-            rates: &self.rates,
-            clock: &*self.clock,
-            context,
-            time_limit,
-            share,
-        }
+        QueryClient { plugin, target: target.clone(), shared: &self.shared, context, time_limit, share }
     }
 
     /// Resolves the configuration of each target that the rows' objects are on, once per target.
-    pub(crate) async fn configs(
-        &self,
-        providers: &SecretFetcher<'_>,
-        rows: &[Row],
-        targets: &[Row],
-        known: &SecretSlots,
-    ) -> Configs {
+    pub(crate) async fn configs(&self, rows: &[Row], targets: &[Row], known: &SecretSlots) -> Configs {
         let mut configs = Configs::new();
         for row in rows {
             let Some(target) = row.current.as_ref().map(|object| &object.target) else { continue };
@@ -334,39 +325,21 @@ impl Observer {
             }
             let declared = target_row(targets.iter(), &row.stack, &target.name);
             let location = TargetLocation::new(target, declared);
-            let config = location.config(providers, known).await;
+            let config = location.config(self, known).await;
             configs.insert(key, config);
         }
         configs
     }
 
-    pub(crate) fn versions(&self) -> Versions<'_> {
-        Versions { store: &*self.store, key: &self.key, registry: &self.registry }
-    }
-
-    /// The dependencies for fetching a target's secrets from providers.
-    pub(crate) fn providers<'a>(&'a self, project: &'a ProjectId, actor: &'a ActorId) -> SecretFetcher<'a> {
-        SecretFetcher {
-            store: &*self.store,
-            key: &self.key,
-            registry: &self.registry,
-            rates: &self.rates,
-            clock: &*self.clock,
-            project,
-            actor,
-            depth: 0,
-        }
-    }
-
     /// The inputs for replacing secrets with digests. Outside an operation, only the target's plaintexts and the paths
     /// of secrets are known.
     fn secrecy<'a>(&'a self, places: &'a SecretPlaces, redactor: &'a OperationRedactor) -> Secrecy<'a> {
-        Secrecy { places, redactor, declared: None, key: &self.key }
+        Secrecy { places, redactor, declared: None, key: &self.shared.key }
     }
 
     /// Converts a read's error to a failure, with the secrets of the row and its target redacted.
     async fn failure(&self, row: &Row, of_target: SecretSlots, error: &QueryError) -> Failure {
-        match open_row_slots(&*self.store, &self.key, &row.id, |_| true).await {
+        match self.shared.row_slots(&row.id, |_| true).await {
             Ok(mut known) => {
                 known.extend(of_target);
                 error.failure(&OperationRedactor::new(&known))

@@ -63,8 +63,7 @@ impl Observer {
             return confirmed;
         }
         let _batch = progress::batch(CallKind::Read, []);
-        let providers = self.providers(&request.project, &request.actor);
-        let configs = self.configs(&providers, &request.rows, &request.targets, &SecretSlots::new()).await;
+        let configs = self.configs(&request.rows, &request.targets, &SecretSlots::new()).await;
         for ((stack, target, type_name), batch) in batches {
             let Some(Ok(config)) = configs.get(&(stack.clone(), target.clone())) else { continue };
             let Some(rules) = request.types.get(type_name) else { continue };
@@ -91,11 +90,8 @@ impl Observer {
     ) -> Vec<Observation> {
         let mut confirmed = Vec::new();
         let resource_type = rules.schema().type_name.clone();
-        let Some(plugin) = self.registry.plugin(&resource_type) else { return confirmed };
-        let context = CallContext {
-            trace: request.trace.clone(),
-            ..CallContext::observing(request.project.clone(), request.actor.clone(), self.clock.now())
-        };
+        let Some(plugin) = self.shared.registry.plugin(&resource_type) else { return confirmed };
+        let context = CallContext { trace: request.trace.clone(), ..self.context(0) };
         let client =
             self.client(&*plugin, target, context, rules.capabilities().timeout_millis, request.share);
         let mut list = list_request(&resource_type, config.for_plugin(&*plugin), BTreeMap::new());

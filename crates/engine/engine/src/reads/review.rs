@@ -134,8 +134,7 @@ impl Observer {
             |change: &ReviewedChange<'_>| Row { current: Some(change.object.clone()), ..change.row.clone() };
         let samples: Vec<Row> = samples.into_values().map(sample).collect();
         let targets: Vec<Row> = request.rows.iter().filter(|row| row.is_target()).cloned().collect();
-        let providers = self.providers(&request.plan.project, request.actor);
-        let configs = self.configs(&providers, &samples, &targets, &SecretSlots::new()).await;
+        let configs = self.configs(&samples, &targets, &SecretSlots::new()).await;
         let declarations = changes.iter().filter_map(|change| change.step.after.as_ref());
         let redactor = OperationRedactor::new(request.secrets).with_public(declarations);
 
@@ -155,7 +154,7 @@ impl Observer {
                         (Some(reason), _) => Err(reason),
                         (None, Err(failure)) => Err(failure.message.clone()),
                         (None, Ok(config)) => {
-                            let choice = self.versions().for_reading(&change.row.stack).await;
+                            let choice = self.shared.versions().for_reading(&change.row.stack).await;
                             choice.scope(self.review_one(request, change, config, redactor)).await
                         }
                     }
@@ -184,17 +183,16 @@ impl Observer {
         redactor: &OperationRedactor,
     ) -> Result<Review, String> {
         // A missing plugin is reported by the planner.
-        let Some(plugin) = self.registry.plugin(&change.object.type_name) else {
+        let Some(plugin) = self.shared.registry.plugin(&change.object.type_name) else {
             return Ok(Review::default());
         };
         let _turn = Requester::turn().await;
-        let deadline = self.clock.now().plus(TIMEOUT_MILLIS);
         let context = CallContext {
             stack: Some(change.row.stack.clone()),
             row: Some(change.row.id.clone()),
             label: Some(change.step.label.clone()),
             trace: request.trace.map(str::to_owned),
-            ..CallContext::observing(request.plan.project.clone(), request.actor.clone(), deadline)
+            ..self.context(TIMEOUT_MILLIS)
         };
         let call = plugin.review_change(&context, change.request(config.for_plugin(&*plugin), request));
         let redacted = |text: &str| {

@@ -9,7 +9,7 @@ use crate::progress::{self, Phase};
 use crate::reads::observe::Observer;
 use crate::targets::{Config, TargetLocation};
 use formwork_core_model::target::TargetView;
-use formwork_core_model::{ActorId, Failure, ProjectId, Row, SecretSlots, Stored};
+use formwork_core_model::{Failure, Row, SecretSlots, Stored};
 use formwork_plugin::{CallContext, ResourcePlugin, Scope, ScopeRequest};
 use std::sync::Arc;
 
@@ -33,34 +33,25 @@ impl From<Row> for Endpoint {
 
 impl Observer {
     /// The scope that a target has now; `None` if no plugin serves its namespace.
-    pub(crate) async fn scope(
-        &self,
-        project: &ProjectId,
-        actor: &ActorId,
-        target: &Endpoint,
-        share: Share,
-    ) -> Option<Result<Scope, Failure>> {
-        let plugin = plugin_of(&self.registry, &target.row.current.as_ref()?.sent)?;
-        Some(self.scope_from(&*plugin, project, actor, target, share).await)
+    pub(crate) async fn scope(&self, target: &Endpoint, share: Share) -> Option<Result<Scope, Failure>> {
+        let plugin = plugin_of(&self.shared.registry, &target.row.current.as_ref()?.sent)?;
+        Some(self.scope_from(&*plugin, target, share).await)
     }
 
     /// The scope that a plugin finds behind a target: the target's own plugin, or one that borrows it.
     pub(crate) async fn scope_from(
         &self,
         plugin: &dyn ResourcePlugin,
-        project: &ProjectId,
-        actor: &ActorId,
+
         target: &Endpoint,
         share: Share,
     ) -> Result<Scope, Failure> {
         let _phase = progress::enter(Phase::Connecting);
-        let providers = self.providers(project, actor);
         let location = TargetLocation::of_row(Some(&target.row));
-        let config = location.config(&providers, &target.secrets).await?;
+        let config = location.config(self, &target.secrets).await?;
         let _turn = Requester::turn().await;
-        self.rates.bucket(plugin).acquire(share).await;
-        let context =
-            CallContext::observing(project.clone(), actor.clone(), self.clock.now().plus(TIMEOUT_MILLIS));
+        self.shared.rates.bucket(plugin).acquire(share).await;
+        let context = self.context(TIMEOUT_MILLIS);
         ask(plugin, &context, &config).await
     }
 }

@@ -31,7 +31,7 @@ pub(crate) async fn read(
         let Some(intent) = &row.intent else { continue };
         let capabilities = plan.types.get(&intent.type_name).map(|pinned| &pinned.capabilities);
         let until = effect_deadline(intent.not_after, capabilities);
-        if observer.clock.now() < until {
+        if observer.shared.clock.now() < until {
             return Err(BeginError::MayLand { step: id, until });
         }
         let Some(native_id) = adopt else {
@@ -43,7 +43,7 @@ pub(crate) async fn read(
             return Err(BeginError::NotAdoptable { step: id, failure: Some(already_managed()) });
         }
         let properties = if capabilities.is_some_and(|found| found.read) {
-            let choice = observer.versions().for_reading(&step.stack).await;
+            let choice = observer.shared.versions().for_reading(&step.stack).await;
             let found =
                 choice.scope(observer.adoptable(context.clone(), plan, step, row, rows, &native_id)).await;
             found

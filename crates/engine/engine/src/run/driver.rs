@@ -11,6 +11,7 @@ use crate::concurrency::Requester;
 use crate::log;
 use crate::owners::{Asker, OwnerSearch, SideEffects, SurvivingObjects};
 use crate::private::{PendingPrivate, PrivateSlots};
+use crate::reads::observe::Observer;
 use crate::run::handle::TaskChannels;
 use crate::run::hooks::Ending;
 use crate::run::lease::{Lease, LeaseEnd};
@@ -22,8 +23,8 @@ use crate::shared::Shared;
 use crate::slots::StoredSlots;
 use crate::targets::{ConfigCache, TargetLocation, target_row};
 use formwork_core_model::{
-    ActorId, Failure, OperationId, OperationStatus, Plan, PlanAttachments, ProjectId, Row, RowId, RowRef,
-    SecretSlots, StackId, StepId, TargetName, TargetRev, Timestamp, TypeName,
+    Failure, OperationId, OperationStatus, Plan, PlanAttachments, Row, RowId, RowRef, SecretSlots, StackId,
+    StepId, TargetName, TargetRev, Timestamp, TypeName,
 };
 use formwork_engine_core::{Act, Batch, Input, Operation, Records, SecretOutput};
 use formwork_store_core::{Finish, ObjectWrite, StoreError, Unit};
@@ -67,11 +68,9 @@ pub(crate) struct Driver {
 
 /// The inputs for building a [`Driver`].
 pub(crate) struct DriverParts {
-    pub(crate) id: OperationId,
-    pub(crate) project: ProjectId,
-    pub(crate) actor: ActorId,
+    /// Has the project and the caller.
+    pub(crate) observer: Observer,
     pub(crate) trace: Option<String>,
-    pub(crate) plan: Arc<Plan>,
     pub(crate) operation: Operation,
     pub(crate) slots: SecretSlots,
     pub(crate) attachments: PlanAttachments,
@@ -135,32 +134,18 @@ impl From<LeaseEnd> for Stop {
 impl Driver {
     /// Builds a driver without starting it.
     pub(crate) fn new(shared: &Arc<Shared>, parts: DriverParts) -> Self {
-        let DriverParts {
-            id,
-            project,
-            actor,
-            trace,
-            plan,
-            mut operation,
-            slots,
-            attachments,
-            stored_slots,
-            lease,
-            start_mode,
-            requester,
-        } = parts;
+        let DriverParts { observer, mut operation, slots, attachments, start_mode, .. } = parts;
+        let plan = Arc::clone(operation.plan());
         operation.set_hints(Arc::clone(shared.registry.hints()));
         for (step, object) in &attachments.edited {
             operation.set_edited(*step, object.clone());
         }
-        let options = &shared.options;
         let calls = Arc::new(Calls {
-            copies: crate::calls::copies::CopyDirectory::new(&shared.options.copies, &id),
-            operation: id,
-            project,
-            actor,
-            trace,
-            key: shared.key.clone(),
+            copies: crate::calls::copies::CopyDirectory::new(&shared.options.copies, operation.id()),
+            operation: operation.id().clone(),
+            shared: Arc::clone(shared),
+            observer,
+            trace: parts.trace,
             plan: Arc::clone(&plan),
             secrets: KnownSecrets::new(&slots, earlier_secrets(operation.rows(), &shared.key))
                 .with_public(Arc::clone(&plan)),
@@ -172,16 +157,12 @@ impl Driver {
             limits: FetchedLimits::default(),
             slots,
             attachments,
-            clock: Arc::clone(&shared.clock),
-            registry: Arc::clone(&shared.registry),
-            rates: Arc::clone(&shared.rates),
-            store: Arc::clone(&shared.store),
             closed: AtomicBool::new(false),
         });
-        let work = Work::new(Arc::clone(&calls), Arc::clone(&plan), requester, options.missing_plugin_millis);
-        let actor = calls.actor.clone();
+        let work = Work::new(Arc::clone(&calls), parts.requester);
         let asker = Asker::run(calls.operation.clone());
-        let owners = Arc::new(crate::engine::owner_search(shared, Arc::clone(&plan), actor, asker));
+        let actor = calls.observer.actor.clone();
+        let owners = Arc::new(OwnerSearch::new(shared, Arc::clone(&plan), actor, asker));
         let resumed = (start_mode != StartMode::Start).then_some(&operation);
         Self {
             shared: Arc::clone(shared),
@@ -193,8 +174,8 @@ impl Driver {
             plan,
             operation,
             calls,
-            lease,
-            stored_slots,
+            lease: parts.lease,
+            stored_slots: parts.stored_slots,
             work,
             start_mode,
             targets: BTreeMap::new(),
@@ -216,7 +197,7 @@ impl Driver {
     async fn run_turns(&mut self, channels: &mut TaskChannels) -> Result<std::convert::Infallible, Stop> {
         // The transaction that began the operation has recorded its versions, and its locks keep them.
         let stacks = self.plan.stacks.iter().map(|stack| stack.id.clone()).collect();
-        self.calls.versions().follow(&stacks).await?;
+        self.shared.versions().follow(&stacks).await?;
         self.fetch_limits_of_open_calls().await;
         self.pass_on_token_scopes();
         let now = self.shared.clock.now();
@@ -256,7 +237,7 @@ impl Driver {
         let types: BTreeSet<TypeName> = intents.map(|intent| intent.type_name.clone()).collect();
         let calls = &self.calls;
         let fetches = types.iter().map(|type_name| async move {
-            if let Some(plugin) = calls.registry.plugin(type_name) {
+            if let Some(plugin) = calls.shared.registry.plugin(type_name) {
                 calls.limits.fetch(&*plugin, type_name).await;
             }
         });
@@ -267,7 +248,8 @@ impl Driver {
     /// Tells the operation the scope of each plugin's tokens, for the types that keep receipts.
     fn pass_on_token_scopes(&mut self) {
         for (type_name, _) in self.plan.types.iter().filter(|(_, pinned)| pinned.abilities.receipts) {
-            if let Some(scope) = self.calls.registry.plugin(type_name).and_then(|plugin| plugin.token_scope())
+            if let Some(scope) =
+                self.shared.registry.plugin(type_name).and_then(|plugin| plugin.token_scope())
             {
                 self.operation.set_token_scope(type_name.clone(), scope);
             }
@@ -331,6 +313,10 @@ impl Driver {
         RunningMark::create(directory, &self.calls.operation)
             .inspect_err(|error| tracing::warn!(%error, "cannot mark the operation, so its providers may log in again"))
             .ok()
+    }
+
+    pub(crate) fn plan(&self) -> &Arc<Plan> {
+        &self.plan
     }
 
     /// The sequence number of the journal's next entry.

@@ -4,11 +4,10 @@
 //! All renewals go through one task, so that a short renewal can never shorten a longer one. Expiry is measured on
 //! this process's clock from just before each renewal was requested, so it is never later than the store's.
 
-use crate::Clock;
 use crate::run::outage::OUTAGE;
 use crate::shared::Shared;
 use formwork_core_model::Timestamp;
-use formwork_store_core::{LeaseGuard, Store, StoreError};
+use formwork_store_core::{LeaseGuard, StoreError};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
@@ -42,15 +41,17 @@ struct Extension {
 
 impl Lease {
     /// Starts renewing a lease that was requested at `asked_at`.
-    pub(crate) fn keep(shared: &Shared, guard: LeaseGuard, asked_at: Timestamp) -> Self {
-        let store = Arc::clone(&shared.store);
-        let clock = Arc::clone(&shared.clock);
+    pub(crate) fn keep(shared: &Arc<Shared>, guard: LeaseGuard, asked_at: Timestamp) -> Self {
         let ttl_millis = shared.options.lease_millis;
         let expires_at = Arc::new(AtomicI64::new(asked_at.plus(ttl_millis).0));
         let (extensions, requests) = mpsc::channel(1);
         let (end, ended) = oneshot::channel();
-        let renewer =
-            Renewer { guard: guard.clone(), store, clock, ttl_millis, expires_at: Arc::clone(&expires_at) };
+        let renewer = Renewer {
+            guard: guard.clone(),
+            shared: Arc::clone(shared),
+            ttl_millis,
+            expires_at: Arc::clone(&expires_at),
+        };
         let renewer = tokio::spawn(async move {
             let _ = end.send(renewer.run(requests).await);
         });
@@ -88,8 +89,7 @@ impl Drop for Lease {
 
 struct Renewer {
     guard: LeaseGuard,
-    store: Arc<dyn Store>,
-    clock: Arc<dyn Clock>,
+    shared: Arc<Shared>,
     ttl_millis: u64,
     expires_at: Arc<AtomicI64>,
 }
@@ -123,7 +123,9 @@ impl Renewer {
                     // An expired lease can be renewed once the database is back, unless another process took it
                     // first.
                     let grace = if error.is_unavailable() { OUTAGE.as_secs() * 1000 } else { 0 };
-                    if self.clock.now() >= Timestamp(self.expires_at.load(Ordering::SeqCst)).plus(grace) {
+                    if self.shared.clock.now()
+                        >= Timestamp(self.expires_at.load(Ordering::SeqCst)).plus(grace)
+                    {
                         return LeaseEnd::Unreachable;
                     }
                     self.ttl_millis / 12
@@ -135,14 +137,14 @@ impl Renewer {
     /// Renews the lease for its TTL, or until a third of the TTL after `until` if that is later. Never shortens the
     /// lease.
     async fn renew(&self, until: Timestamp) -> Result<(), StoreError> {
-        let asked_at = self.clock.now();
+        let asked_at = self.shared.clock.now();
         let left = Timestamp(self.expires_at.load(Ordering::SeqCst)).since(asked_at);
         let needed = match until.since(asked_at) {
             0 => 0,
             millis => millis + self.ttl_millis / 3 + 1,
         };
         let ttl = self.ttl_millis.max(left).max(needed);
-        self.store.renew(&self.guard, ttl).await?;
+        self.shared.store.renew(&self.guard, ttl).await?;
         self.expires_at.fetch_max(asked_at.plus(ttl).0, Ordering::SeqCst);
         Ok(())
     }

@@ -2,6 +2,7 @@
 
 use crate::Resumption;
 use crate::concurrency::Requester;
+use crate::reads::observe::Observer;
 use crate::run::driver::{Driver, DriverParts, PreviousOwner, StartMode};
 use crate::run::lease::Lease;
 use crate::shared::Shared;
@@ -117,7 +118,7 @@ pub(crate) async fn load(
     asked_at: Timestamp,
     previous_owner: PreviousOwner,
     resumption: &Resumption,
-) -> Result<(Driver, Arc<Plan>), LoadError> {
+) -> Result<Driver, LoadError> {
     // Start renewing first, because reading a large plan may take longer than the lease lasts.
     let lease = Lease::keep(shared, guard, asked_at);
     let Replayed { record, mut operation, stored_slots } = replay(shared, id).await?;
@@ -130,14 +131,10 @@ pub(crate) async fn load(
         operation
             .wind_down(confirmed_undos.clone(), request.map_err(|error| LoadError::of_store(id, error))?);
     }
-    let plan = Arc::clone(operation.plan());
     let parts = DriverParts {
-        id: id.clone(),
-        project: record.project,
-        actor: record.actor,
+        observer: Observer::new(shared, record.project, record.actor),
         // The original request's trace context is not stored.
         trace: None,
-        plan: Arc::clone(&plan),
         operation,
         slots,
         attachments,
@@ -146,7 +143,7 @@ pub(crate) async fn load(
         start_mode: StartMode::Resume { previous_owner },
         requester,
     };
-    Ok((Driver::new(shared, parts), plan))
+    Ok(Driver::new(shared, parts))
 }
 
 /// Loads all rows of the plan's stacks, the rows of other stacks that its steps refer to, and the project's

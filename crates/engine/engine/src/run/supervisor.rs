@@ -103,7 +103,7 @@ async fn reopen(
         match taken {
             Ok(TakenOver::Taken(guard)) => {
                 match load(shared, id, guard, asked_at, PreviousOwner::ThisProcess, resumption).await {
-                    Ok((driver, _)) => return Ok(driver),
+                    Ok(driver) => return Ok(driver),
                     Err(LoadError::Store(error)) => {
                         tracing::warn!(%error, "the operation can't be loaded yet");
                     }

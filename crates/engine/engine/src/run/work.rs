@@ -50,7 +50,6 @@ pub(crate) struct Work {
     /// The step that adopts an object, for each row that has one.
     adoptions: BTreeMap<RowRef, StepId>,
     requester: Requester,
-    missing_plugin_millis: u64,
     tasks: JoinSet<TaskOutput>,
     under_way: HashMap<Id, (TaskKind, AbortHandle)>,
     /// The number of tasks in `under_way` that only wait.
@@ -184,19 +183,14 @@ impl QueuedCall {
 
 impl Work {
     /// Creates an empty set of work.
-    pub(crate) fn new(
-        calls: Arc<Calls>,
-        plan: Arc<Plan>,
-        requester: Requester,
-        missing_plugin_millis: u64,
-    ) -> Self {
+    pub(crate) fn new(calls: Arc<Calls>, requester: Requester) -> Self {
+        let plan = Arc::clone(&calls.plan);
         let adopting = plan.steps.iter().filter(|step| matches!(step.action, Action::Adopt { .. }));
         Self {
             adoptions: adopting.map(|step| (step.row.clone(), step.id)).collect(),
             calls,
             plan,
             requester,
-            missing_plugin_millis,
             tasks: JoinSet::new(),
             under_way: HashMap::new(),
             idle: 0,
@@ -226,7 +220,7 @@ impl Work {
         check: BoxFuture<'static, Option<Answer>>,
     ) {
         let calls = Arc::clone(&self.calls);
-        let places = row.map_or_default(|row| places_after_write(row, calls.registry.hints()));
+        let places = row.map_or_default(|row| places_after_write(row, calls.shared.registry.hints()));
         let id = call.id;
         let read_back = row.and_then(|row| ReadBack::from_row(row, &self.calls));
         let replaced = self.plan.step(id.step).and_then(|step| Transition::of_replaced(&self.plan, step));
@@ -298,9 +292,9 @@ impl Work {
         let step = call.step;
         let requester = self.requester.clone();
         self.spawn(TaskKind::Find(step), async move {
-            let asked_at = calls.clock.now();
+            let asked_at = calls.shared.clock.now();
             let _turn = requester.acquire(1).await;
-            call.deadline = call.deadline.plus(calls.clock.now().since(asked_at));
+            call.deadline = call.deadline.plus(calls.shared.clock.now().since(asked_at));
             let found = find(&calls, call, &location, places, owned).await;
             TaskOutput::Input(Input::LookupDone { step, found })
         });
@@ -367,7 +361,7 @@ impl Work {
 
     /// Queues a read.
     pub(crate) fn read(&mut self, call: ReadCall, row: Option<&Row>, location: TargetLocation) {
-        let asked_at = self.calls.clock.now();
+        let asked_at = self.calls.shared.clock.now();
         let owner = row.map(|row| Box::new(OwningRow::new(row, &call.native_id, self.plan.step(call.step))));
         let places = self.places_when_adopted(&call, row).unwrap_or_else(|| self.places_of(row));
         self.enqueue(QueuedCall::Read { call: Box::new(call), location, places, owner, asked_at });
@@ -375,7 +369,7 @@ impl Work {
 
     /// The paths of a row's secrets; empty without a row.
     fn places_of(&self, row: Option<&Row>) -> SecretPlaces {
-        row.map_or_default(|row| secret_places(row, self.calls.registry.hints()))
+        row.map_or_default(|row| secret_places(row, self.calls.shared.registry.hints()))
     }
 
     /// The paths of the secrets in the plan's observation of an object that this operation adopts, and has not written.
@@ -393,19 +387,19 @@ impl Work {
 
     /// Queues a question to a provider.
     pub(crate) fn ask(&mut self, call: Box<AskCall>, location: TargetLocation, sources: SecretSources) {
-        self.enqueue(QueuedCall::Ask { call, location, sources, asked_at: self.calls.clock.now() });
+        self.enqueue(QueuedCall::Ask { call, location, sources, asked_at: self.calls.shared.clock.now() });
     }
 
     /// Queues a poll.
     pub(crate) fn poll(&mut self, poll: Poll, row: Option<&Row>) {
-        let asked_at = self.calls.clock.now();
+        let asked_at = self.calls.shared.clock.now();
         let read_back = row.and_then(|row| ReadBack::from_row(row, &self.calls)).map(Box::new);
         self.enqueue(QueuedCall::Poll { poll, places: self.places_of(row), read_back, asked_at });
     }
 
     /// Sets a timer, which yields [`Input::TimerDue`].
     pub(crate) fn set_timer(&mut self, timer: &Timer) {
-        log::timer(&self.plan, timer, self.calls.clock.now());
+        log::timer(&self.plan, timer, self.calls.shared.clock.now());
         self.timers.insert((timer.at, timer.key));
     }
 
@@ -414,7 +408,7 @@ impl Work {
         while let Some(done) = self.tasks.try_join_next_with_id() {
             self.finished(done);
         }
-        let now = self.calls.clock.now();
+        let now = self.calls.shared.clock.now();
         while let Some((at, key)) = self.timers.first().copied() {
             if at > now {
                 break;
@@ -443,7 +437,7 @@ impl Work {
 
     /// Waits until an input may be ready.
     pub(crate) async fn changed(&mut self) {
-        let timer = self.timers.first().map(|(at, _)| at.since(self.calls.clock.now()).max(1));
+        let timer = self.timers.first().map(|(at, _)| at.since(self.calls.shared.clock.now()).max(1));
         let due = async {
             match timer {
                 Some(millis) => tokio::time::sleep(Duration::from_millis(millis)).await,
@@ -473,18 +467,18 @@ impl Work {
     /// Requests a turn for a call. If its plugin is not registered yet, first waits for that.
     fn enqueue(&mut self, queued: QueuedCall) {
         let type_name = queued.type_name();
-        match self.calls.registry.plugin(type_name) {
+        match self.calls.shared.registry.plugin(type_name) {
             Some(plugin) => self.request_turn(&*plugin, queued),
             // Do not wait again: the call itself reports the missing plugin.
             None if self.given_up.contains(type_name) => self.begin(queued, Turn::default()),
             None => {
                 let calls = Arc::clone(&self.calls);
                 let type_name = type_name.clone();
-                let within = Duration::from_millis(self.missing_plugin_millis);
+                let within = Duration::from_millis(calls.shared.options.missing_plugin_millis);
                 log::step_span(&self.plan, queued.step())
                     .in_scope(|| log::pause("its plugin is registered", within));
                 self.spawn(TaskKind::Wait, async move {
-                    calls.registry.wait_for_plugin(&type_name, within).await;
+                    calls.shared.registry.wait_for_plugin(&type_name, within).await;
                     TaskOutput::Arrived(Box::new(queued))
                 });
             }
@@ -505,13 +499,13 @@ impl Work {
         let target = self.calls.target_of(Some(queued.step()));
         let subject = CallDescriptor {
             plugin,
-            project: &self.calls.project,
+            project: &self.calls.observer.project,
             target: &target,
             type_name: queued.type_name(),
             purpose,
             is_of_step: true,
         };
-        let request = self.calls.rates.gates.request(subject, self.requester.clone(), Share::Whole);
+        let request = self.calls.shared.rates.gates.request(subject, self.requester.clone(), Share::Whole);
         let is_known = self.write_gates.iter().any(|gate| Arc::ptr_eq(gate, &request.gate));
         if matches!(purpose, Purpose::Write(_)) && !is_known {
             self.write_gates.push(Arc::clone(&request.gate));
@@ -559,8 +553,8 @@ impl Work {
             Reservation::Reserved => return None,
             Reservation::None => {
                 // A plugin does not unregister, so the lane's plugin is still there.
-                let plugin = self.calls.registry.plugin(first.type_name())?;
-                if let Some(due) = self.calls.rates.bucket(&*plugin).reserve(Instant::now()) {
+                let plugin = self.calls.shared.registry.plugin(first.type_name())?;
+                if let Some(due) = self.calls.shared.rates.bucket(&*plugin).reserve(Instant::now()) {
                     log::step_span(&self.plan, first.step()).in_scope(|| log::rate_pause(due));
                     lane.reservation = Reservation::Reserved;
                     let namespace = namespace.to_owned();
@@ -667,7 +661,7 @@ impl Work {
 
     /// Extends a deadline by the time spent in the queue.
     fn postponed(&self, deadline: Timestamp, asked_at: Timestamp) -> Timestamp {
-        deadline.plus(self.calls.clock.now().since(asked_at))
+        deadline.plus(self.calls.shared.clock.now().since(asked_at))
     }
 
     /// The versions of providers for the calls of a step, or for those of no step.
@@ -724,7 +718,7 @@ impl Work {
             }
             Ok((_, TaskOutput::Repeat(queued))) => self.repeat_later(queued),
             Ok((_, TaskOutput::Arrived(queued))) => {
-                if self.calls.registry.plugin(queued.type_name()).is_none() {
+                if self.calls.shared.registry.plugin(queued.type_name()).is_none() {
                     self.given_up.insert(queued.type_name().clone());
                 }
                 self.enqueue(*queued);

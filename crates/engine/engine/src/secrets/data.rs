@@ -6,19 +6,18 @@
 use crate::calls::answer::{QueryError, too_deep_message};
 use crate::secrets::redact::OperationRedactor;
 use crate::secrets::to_digests::{Secrecy, SecretPlaces, conceal};
-use crate::slots::{RowSlotsError, mentioned, open_row_slots};
+use crate::shared::Shared;
+use crate::slots::{RowSlotsError, mentioned};
 use formwork_core_model::{
-    Desired, Digest, Expr, ExprLeaf, Failure, INPUT_DEPTH, InstanceKey, Json, Part, Planned, Row, RowId,
-    Stored, canonical_bytes, depth, digest_of, sha256_hex,
+    Desired, Digest, Expr, ExprLeaf, Failure, INPUT_DEPTH, Json, Part, Planned, Row, RowId, Stored,
+    canonical_bytes, depth, digest_of, sha256_hex,
 };
 use formwork_plugin::{DataResult, Private};
 use formwork_secret::for_each_text;
-use formwork_store_core::Store;
 
 /// The facts that decide which values of a data source are secret.
 pub(crate) struct DataSecrecy<'a> {
-    pub(crate) store: &'a dyn Store,
-    pub(crate) key: &'a InstanceKey,
+    pub(crate) shared: &'a Shared,
     /// The secrets that the request or the operation knows.
     pub(crate) redactor: OperationRedactor,
     /// Its arguments.
@@ -39,13 +38,16 @@ impl DataSecrecy<'_> {
         if depth(values) > INPUT_DEPTH {
             return Err(QueryError::Malformed(too_deep_message()).failure(&self.redactor));
         }
-        let digests = self.learn_from_dependencies().await.map_err(|error| error.failure())?;
+        let digests = self.learn_from_dependencies().await?;
         let mut places: SecretPlaces = result.secret_paths.iter().cloned().collect();
         // A value that was secret at the last read stays secret while it is unchanged.
-        let own = self.load(self.row).await.map_err(|error| error.failure())?;
+        let own = self.load(self.row).await?;
         if let Some(object) = own.as_ref().and_then(|row| row.current.as_ref()) {
             object.echo.for_each_leaf(&mut |path, leaf| {
-                if path.get(values).is_some_and(|value| leaf.digest() == Some(digest_of(self.key, value))) {
+                if path
+                    .get(values)
+                    .is_some_and(|value| leaf.digest() == Some(digest_of(&self.shared.key, value)))
+                {
                     places.insert(path.clone());
                 }
             });
@@ -65,7 +67,7 @@ impl DataSecrecy<'_> {
     }
 
     fn secrecy<'s>(&'s self, places: &'s SecretPlaces) -> Secrecy<'s> {
-        Secrecy { places, redactor: &self.redactor, declared: self.declared, key: self.key }
+        Secrecy { places, redactor: &self.redactor, declared: self.declared, key: &self.shared.key }
     }
 
     /// Adds the secrets that the dependencies keep to the redactor, and returns the digests of all their secrets.
@@ -77,7 +79,7 @@ impl DataSecrecy<'_> {
                 stored.for_each_leaf(&mut |_, leaf| digests.extend(leaf.digest()));
             }
             if !mentioned(&row).is_empty() {
-                for secret in open_row_slots(self.store, self.key, id, |_| true).await?.values() {
+                for secret in self.shared.row_slots(id, |_| true).await?.values() {
                     self.redactor.add(secret.expose());
                 }
             }
@@ -92,12 +94,12 @@ impl DataSecrecy<'_> {
         }
         let value = Json::from(text);
         let secret_digest = Json::from(sha256_hex(&canonical_bytes(&value)));
-        [value, secret_digest].iter().any(|form| digests.contains(&digest_of(self.key, form)))
+        [value, secret_digest].iter().any(|form| digests.contains(&digest_of(&self.shared.key, form)))
     }
 
     async fn load(&self, id: Option<&RowId>) -> Result<Option<Row>, RowSlotsError> {
         let Some(id) = id else { return Ok(None) };
-        self.store.reader().row(id).await.map_err(|error| {
+        self.shared.store.reader().row(id).await.map_err(|error| {
             tracing::warn!(%error, row = %id, "cannot tell which values of a data source are secret");
             RowSlotsError::Unread
         })

@@ -3,43 +3,30 @@
 
 use crate::calls::answer::RawResponse;
 use crate::calls::bounded;
-use crate::calls::rate::{Rates, Share};
+use crate::calls::rate::Share;
 use crate::concurrency::Requester;
+use crate::reads::observe::Observer;
 use crate::reads::secret_request;
 use crate::targets::{Config, TargetLocation, target_row};
-use crate::versions::Versions;
-use crate::{Clock, Misplaced, Registry, ScopeRecord, Standing};
+use crate::{Misplaced, ScopeRecord, Standing};
 use formwork_core_model::{
-    ActorId, ErrorCode, Failure, InstanceKey, Json, Object, Path, ProjectId, Ref, RefPath, Row, RowId,
-    Secret, Stored, StoredLeaf, TargetRev, omits_secret, target_stack,
+    ErrorCode, Failure, Json, Object, Path, Ref, RefPath, Row, RowId, Secret, Stored, StoredLeaf, TargetRev,
+    omits_secret, target_stack,
 };
-use formwork_plugin::{CallContext, OperationErrorCode, ResourcePlugin};
+use formwork_plugin::{OperationErrorCode, ResourcePlugin};
 use formwork_rules::Law;
-use formwork_store_core::{Store, StoreError};
+use formwork_store_core::StoreError;
 
 /// The timeout of one read, in milliseconds.
 const TIMEOUT_MILLIS: u64 = 30_000;
 
-/// The dependencies for fetching secrets from providers.
-pub(crate) struct SecretFetcher<'a> {
-    pub(crate) store: &'a dyn Store,
-    pub(crate) key: &'a InstanceKey,
-    pub(crate) registry: &'a Registry,
-    pub(crate) rates: &'a Rates,
-    pub(crate) clock: &'a dyn Clock,
-    pub(crate) project: &'a ProjectId,
-    pub(crate) actor: &'a ActorId,
-    /// How many data sources wait for the configuration that is being resolved.
-    pub(crate) depth: u8,
-}
-
-impl SecretFetcher<'_> {
+impl Observer {
     /// Resolves a reference to a row's secret: from the ledger if it has the plaintext, or else from the provider.
     ///
     /// # Errors
     /// The secret is unavailable.
     pub(crate) async fn secret_of(&self, id: &RowId, reference: &Ref) -> Result<Secret<Json>, Failure> {
-        let row = self.store.reader().row(id).await.map_err(|error| unreadable(&error))?;
+        let row = self.shared.store.reader().row(id).await.map_err(|error| unreadable(&error))?;
         let Some((row, object)) = row.as_ref().and_then(|row| Some((row, row.current.as_ref()?))) else {
             return Err(unavailable(reference, "its resource no longer exists"));
         };
@@ -50,7 +37,7 @@ impl SecretFetcher<'_> {
             return part_of(value, reference);
         }
         let location = self.locate(row, object).await?;
-        let choice = self.versions().for_reading(&row.stack).await;
+        let choice = self.shared.versions().for_reading(&row.stack).await;
         let properties = choice.scope(self.read_unredacted(row, object, &location, reference)).await?;
         match path.get(&properties) {
             Some(value) if !value.is_null() => part_of(value.clone(), reference),
@@ -59,10 +46,6 @@ impl SecretFetcher<'_> {
                 None => Err(unavailable(reference, "its provider does not return it")),
             },
         }
-    }
-
-    pub(super) fn versions(&self) -> Versions<'_> {
-        Versions { store: self.store, key: self.key, registry: self.registry }
     }
 
     /// Decrypts the row's stored copy of a write-only secret.
@@ -75,9 +58,7 @@ impl SecretFetcher<'_> {
         let Some(Stored::Leaf(StoredLeaf::Sealed { slot, .. })) = object.sent.at(path) else {
             return Ok(None);
         };
-        let opened =
-            crate::slots::open_row_slots(self.store, self.key, &row.id, |stored| *stored == slot).await;
-        Ok(opened.map_err(|error| error.failure())?.remove(&slot))
+        Ok(self.shared.row_slots(&row.id, |stored| *stored == slot).await?.remove(&slot))
     }
 
     /// Locates an object's target.
@@ -85,9 +66,9 @@ impl SecretFetcher<'_> {
         if object.target == TargetRev::default() {
             return Ok(TargetLocation::Only);
         }
-        let reader = self.store.reader();
+        let reader = self.shared.store.reader();
         let mut rows = reader.rows(&row.stack).await.map_err(|error| unreadable(&error))?;
-        rows.extend(reader.rows(&target_stack(self.project)).await.map_err(|error| unreadable(&error))?);
+        rows.extend(reader.rows(&target_stack(&self.project)).await.map_err(|error| unreadable(&error))?);
         Ok(TargetLocation::new(&object.target, target_row(rows.iter(), &row.stack, &object.target.name)))
     }
 
@@ -105,17 +86,16 @@ impl SecretFetcher<'_> {
             return Ok(());
         }
         let TargetLocation::Target(target) = location else { return Ok(()) };
-        let record = ScopeRecord::read_stored(&*self.store.reader(), &target.row).await;
+        let record = ScopeRecord::read_stored(&*self.shared.store.reader(), &target.row).await;
         let record = record.map_err(|error| unreadable(&error))?.for_properties(&target.sent);
         let written = record.variables_of_rows([row]);
         if record.scope.is_none() && written.is_empty() {
             return Ok(());
         }
         let _turn = Requester::turn().await;
-        let deadline = self.clock.now().plus(TIMEOUT_MILLIS);
-        let context = CallContext::observing(self.project.clone(), self.actor.clone(), deadline);
+        let context = self.context(TIMEOUT_MILLIS);
         let now = crate::reads::scope::ask(plugin, &context, config).await;
-        match record.check(now, &target.sent, &written, self.registry.hints()) {
+        match record.check(now, &target.sent, &written, self.shared.registry.hints()) {
             Standing::Same | Standing::Unrecorded(_) => Ok(()),
             Standing::Elsewhere(now) => Err(Misplaced::elsewhere(target.name.as_str(), &now).into_failure()),
             Standing::Unverified(_) => Err(unavailable(reference, "its provider does not respond")),
@@ -131,19 +111,14 @@ impl SecretFetcher<'_> {
         reference: &Ref,
     ) -> Result<Json, Failure> {
         let type_name = &object.type_name;
-        let plugin = self.registry.require(type_name)?;
+        let plugin = self.shared.registry.require(type_name)?;
         let config = location.secret_source_config(self).await?;
         self.ensure_expected_place(&*plugin, location, &config, row, reference).await?;
         let request = secret_request(type_name, &object.native_id, config.for_plugin(&*plugin));
-        let mut private = None;
-        if plugin.abilities(type_name).keeps_private() {
-            let stored = crate::private::stored(self.store, self.key, &row.id, type_name, &object.native_id);
-            private = stored.await.map_err(|error| error.failure())?;
-        }
+        let private = self.shared.private_of(&*plugin, &row.id, type_name, &object.native_id).await?;
         let _turn = Requester::turn().await;
-        self.rates.bucket(&*plugin).acquire(Share::Whole).await;
-        let deadline = self.clock.now().plus(TIMEOUT_MILLIS);
-        let context = CallContext::observing(self.project.clone(), self.actor.clone(), deadline);
+        self.shared.rates.bucket(&*plugin).acquire(Share::Whole).await;
+        let context = self.context(TIMEOUT_MILLIS);
         // The provider's error message is dropped, because it may contain the requested secret.
         let read = crate::private::read(&*plugin, &context, request, private);
         match crate::private::split(bounded(plugin.namespace(), TIMEOUT_MILLIS, read).await).0 {

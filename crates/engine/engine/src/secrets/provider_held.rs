@@ -5,7 +5,6 @@ use crate::calls::Calls;
 use crate::calls::answer::{CallNotMade, RawResponse};
 use crate::calls::rate::Share;
 use crate::reads::secret_request;
-use crate::slots::open_row_slots;
 use crate::targets::TargetLocation;
 use formwork_core_model::{
     ErrorCode, Failure, Json, OperationErrorCode, Secret, SecretSlots, SlotId, StackId, TargetRev, Timestamp,
@@ -64,7 +63,7 @@ impl Calls {
             let is_formula = matches!(fill.pieces.first(), Some(SecretPiece::Formula(_)));
             for (part, piece) in fill.pieces.iter_mut().enumerate() {
                 let SecretPiece::Output(output) = piece else { continue };
-                let choice = self.versions().for_reading(&output.stack).await;
+                let choice = self.shared.versions().for_reading(&output.stack).await;
                 let value = match choice.scope(self.fetch_secret(output, sources, not_after)).await? {
                     Ok(value) => value,
                     // The formula may have a default.
@@ -92,12 +91,12 @@ impl Calls {
         sources: &SecretSources,
         not_after: Timestamp,
     ) -> Result<Result<Secret<Json>, &'static str>, CallNotMade> {
-        let plugin = self.plugin(&output.type_name).map_err(CallNotMade::Refused)?;
+        let plugin = self.shared.registry.require(&output.type_name).map_err(CallNotMade::Refused)?;
         let location = sources.location(output).ok_or_else(|| refused(output, "its target is unknown"))?;
         let target_config = self.target_config(&*plugin, location).await.map_err(CallNotMade::Refused)?;
         let request = secret_request(&output.type_name, &output.native_id, target_config);
         let private = self.private_of(&*plugin, &output.row, &output.type_name, &output.native_id).await?;
-        self.rates.bucket(&*plugin).acquire(Share::Whole).await;
+        self.shared.rates.bucket(&*plugin).acquire(Share::Whole).await;
         let context = self.context(not_after);
         // The provider's error message is dropped, because it may contain the requested secret.
         let answer = match self.read_raw(&*plugin, &context, request, private).await.0 {
@@ -119,8 +118,8 @@ impl Calls {
         // A provider never returns a write-only value, so fall back to the copy that the row stores.
         let sealed = match &output.sealed {
             Some((row, slot)) if returned.is_none() => {
-                let opened = open_row_slots(&*self.store, &self.key, row, |stored| stored == slot).await;
-                opened.map_err(|error| CallNotMade::Unsent(error.failure()))?.remove(slot)
+                let opened = self.shared.row_slots(row, |stored| stored == slot).await;
+                opened.map_err(|error| CallNotMade::Unsent(error.into()))?.remove(slot)
             }
             _ => None,
         };

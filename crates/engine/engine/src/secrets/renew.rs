@@ -3,17 +3,18 @@
 //!
 //! Only credentials are renewed. A new address or file needs a plan, which checks where the target then leads.
 
-use super::fetch::{SecretFetcher, part_of, path_of};
+use super::fetch::{part_of, path_of};
 use crate::calls::answer::response_or_error;
 use crate::calls::bounded;
 use crate::calls::rate::Share;
 use crate::concurrency::Requester;
+use crate::reads::observe::Observer;
 use crate::targets::StoredTarget;
 use formwork_core_model::{
     ErrorCode, Failure, Json, Path, Ref, RefTarget, Row, RowId, Secret, SecretSlots, SettingRole, Stored,
     StoredLeaf, same,
 };
-use formwork_plugin::{CallContext, DataRequest};
+use formwork_plugin::DataRequest;
 use futures_util::future::BoxFuture;
 use std::collections::BTreeMap;
 
@@ -75,7 +76,7 @@ impl Setting {
     }
 }
 
-impl SecretFetcher<'_> {
+impl Observer {
     /// The current credentials that a target takes from data sources. Each is read once, so values that belong together,
     /// such as a key and its secret, stay together. If one cannot be read, the stored values remain: they may still work.
     pub(crate) fn renewed<'s>(&'s self, target: &'s StoredTarget) -> BoxFuture<'s, Renewed> {
@@ -92,7 +93,11 @@ impl SecretFetcher<'_> {
                 let is_from_source =
                     |setting: &&Setting| setting.source(&rows).is_some_and(|row| row.id == source.id);
                 let own: Vec<&Setting> = settings.iter().filter(is_from_source).collect();
-                if self.registry.abilities(&source.type_name).is_none_or(|abilities| !abilities.data_source)
+                if self
+                    .shared
+                    .registry
+                    .abilities(&source.type_name)
+                    .is_none_or(|abilities| !abilities.data_source)
                     || own.iter().all(|setting| setting.role() != SettingRole::Credential)
                 {
                     continue;
@@ -113,7 +118,7 @@ impl SecretFetcher<'_> {
 
     /// The rows that a target refers to, as far as they can be loaded.
     async fn referred_rows(&self, target: &StoredTarget, settings: &[Setting]) -> Vec<Row> {
-        let reader = self.store.reader();
+        let reader = self.shared.store.reader();
         let mut ids = reader.row(&target.row).await.ok().flatten().map_or_default(|row| row.references);
         for setting in settings {
             if let SettingOrigin::Held(id) = &setting.origin {
@@ -133,7 +138,7 @@ impl SecretFetcher<'_> {
     async fn current_values(&self, source: &Row, settings: &[&Setting]) -> Result<Renewed, Failure> {
         let mut renewed = Renewed::new();
         let Some(first) = settings.first() else { return Ok(renewed) };
-        let choice = self.versions().for_reading(&source.stack).await;
+        let choice = self.shared.versions().for_reading(&source.stack).await;
         let values = choice.scope(self.read_again(source, &first.reference)).await?;
         for setting in settings {
             let Some(path) = path_of(&setting.reference) else { continue };
@@ -166,8 +171,8 @@ impl SecretFetcher<'_> {
     async fn read_again(&self, source: &Row, reference: &Ref) -> Result<Secret<Json>, Failure> {
         let object = source.current.as_ref().ok_or_else(|| unusable("it is no longer stored"))?;
         let type_name = &object.type_name;
-        let plugin = self.registry.require(type_name)?;
-        let further = SecretFetcher { depth: self.depth + 1, ..*self };
+        let plugin = self.shared.registry.require(type_name)?;
+        let further = Self { depth: self.depth + 1, ..self.clone() };
         let location = self.locate(source, object).await?;
         let config = location.config(&further, &SecretSlots::new()).await?;
         self.ensure_expected_place(&*plugin, &location, &config, source, reference).await?;
@@ -181,9 +186,8 @@ impl SecretFetcher<'_> {
         let mut request = DataRequest::new(type_name.clone(), config.for_plugin(&*plugin), arguments);
         request.secret_paths = secret_paths;
         let _turn = Requester::turn().await;
-        self.rates.bucket(&*plugin).acquire(Share::Whole).await;
-        let deadline = self.clock.now().plus(TIMEOUT_MILLIS);
-        let context = CallContext::observing(self.project.clone(), self.actor.clone(), deadline);
+        self.shared.rates.bucket(&*plugin).acquire(Share::Whole).await;
+        let context = self.context(TIMEOUT_MILLIS);
         let response = bounded(plugin.namespace(), TIMEOUT_MILLIS, plugin.read_data(&context, request)).await;
         // The provider's error message is dropped, because it may contain the credential.
         let result = response_or_error(response).ok().filter(|result| result.problems.is_empty());

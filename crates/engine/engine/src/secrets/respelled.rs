@@ -8,8 +8,7 @@
 
 use crate::calls::Calls;
 use crate::calls::answer::read_result;
-use crate::calls::rate::Share;
-use crate::reads::{QueryClient, TimeLimit};
+use crate::reads::TimeLimit;
 use crate::secrets::inject::without_secrets;
 use crate::secrets::to_digests::{Secrecy, SecretPlaces, digest_places};
 use formwork_core_model::{Action, Path, PlannedLeaf, Row, Step, Stored, StoredLeaf, TargetRev, digest_of};
@@ -89,15 +88,8 @@ impl SpellingRead<'_> {
             return None;
         }
         self.request.prior_properties = Some(without_secrets(response));
-        let client = QueryClient {
-            plugin: self.plugin,
-            target: self.calls.target_of(self.context.step),
-            rates: &self.calls.rates,
-            clock: &*self.calls.clock,
-            context: CallContext { token: None, fence: None, ..self.context },
-            time_limit: TimeLimit::Overall(self.calls.clock.now().plus(TIMEOUT_MILLIS)),
-            share: Share::Whole,
-        };
+        let time_limit = TimeLimit::Overall(self.calls.shared.clock.now().plus(TIMEOUT_MILLIS));
+        let client = self.calls.client(self.plugin, self.context, time_limit);
         Some(client.read(&self.request).await.ok()??.concealed(self.secrecy))
     }
 

@@ -1,7 +1,6 @@
 //! Finds the plaintexts of secrets that were sent for an object, so that a restore can send them again.
 
-use super::fetch::SecretFetcher;
-use crate::slots::open_row_slots;
+use crate::reads::observe::Observer;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use formwork_core_model::{Digest, InstanceKey, Json, Ref, Row, Secret, digest_of};
@@ -13,11 +12,11 @@ struct DigestSearch<'a> {
     found: Vec<(Digest, Secret<Json>)>,
 }
 
-impl SecretFetcher<'_> {
+impl Observer {
     /// The `wanted` secrets that a row stores, or that a read of its object returns.
     pub(crate) async fn sent_secrets(&self, row: &Row, wanted: Vec<Digest>) -> Vec<(Digest, Secret<Json>)> {
-        let mut search = DigestSearch { key: self.key, missing: wanted, found: Vec::new() };
-        let stored = open_row_slots(self.store, self.key, &row.id, |_| true).await.unwrap_or_default();
+        let mut search = DigestSearch { key: &self.shared.key, missing: wanted, found: Vec::new() };
+        let stored = self.shared.row_slots(&row.id, |_| true).await.unwrap_or_default();
         for secret in stored.values() {
             search.offer(secret.expose());
         }
@@ -34,7 +33,7 @@ impl SecretFetcher<'_> {
         let object = row.current.as_ref()?;
         let location = self.locate(row, object).await.ok()?;
         let reference = Ref::native_id(row.label.clone());
-        let choice = self.versions().for_reading(&row.stack).await;
+        let choice = self.shared.versions().for_reading(&row.stack).await;
         choice.scope(self.read_unredacted(row, object, &location, &reference)).await.ok()
     }
 }

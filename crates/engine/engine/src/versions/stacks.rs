@@ -1,9 +1,9 @@
 //! The record of the versions that a stack was last applied with, and the choices that follow from it.
 
 use super::{Provider, ProviderVersions, SavedVersions, VersionChoice, raise};
-use crate::Registry;
-use formwork_core_model::{InstanceKey, ProjectId, Row, StackId, TypeName, is_target_stack};
-use formwork_store_core::{ObjectWrite, Original, Record, Store, StoreError};
+use crate::shared::Shared;
+use formwork_core_model::{ProjectId, Row, StackId, TypeName, is_target_stack};
+use formwork_store_core::{ObjectWrite, Original, Record, StoreError};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -52,22 +52,20 @@ impl StackVersions {
 /// Reads the versions of stacks, and changes the [choice](VersionChoice) of the current task.
 #[derive(Clone, Copy)]
 pub struct Versions<'a> {
-    pub(crate) store: &'a dyn Store,
-    pub(crate) key: &'a InstanceKey,
-    pub(crate) registry: &'a Registry,
+    pub(crate) shared: &'a Shared,
 }
 
 impl<'a> Versions<'a> {
     /// The installed providers.
     pub fn providers(self) -> &'a [Provider] {
-        self.registry.providers()
+        self.shared.registry.providers()
     }
 
     /// The providers that the resources of a type may run. A group may run any.
     pub fn providers_of(self, type_name: &TypeName) -> Vec<&'a Provider> {
         match self.providers().iter().find(|provider| provider.serves(type_name)) {
             Some(provider) => vec![provider],
-            None if !self.providers().is_empty() && self.registry.is_group(type_name) => {
+            None if !self.providers().is_empty() && self.shared.registry.is_group(type_name) => {
                 self.providers().iter().collect()
             }
             None => Vec::new(),
@@ -213,7 +211,7 @@ impl<'a> Versions<'a> {
 
     /// Reads a stack's record of versions. Without one, derives the versions from its rows.
     async fn load(self, stack: &StackId) -> Result<StackVersions, StoreError> {
-        let reader = self.store.reader();
+        let reader = self.shared.store.reader();
         let object = reader.object(&record_id(stack)).await?;
         // A damaged record is ignored. The rows give the same versions, or older ones that can read them too.
         let record = object.as_ref().and_then(|object| {
@@ -271,7 +269,7 @@ impl<'a> Versions<'a> {
             if providers.is_empty() {
                 continue;
             }
-            for private in crate::private::all_stored(self.store, self.key, &row.id).await? {
+            for private in self.shared.all_private(&row.id).await? {
                 for provider in &providers {
                     if let Some(version) = provider.writer_of(private.expose()) {
                         raise(&mut writers, &provider.name, &version);
@@ -287,8 +285,8 @@ impl<'a> Versions<'a> {
     /// # Errors
     /// The store fails.
     pub async fn has_unknown_writer(self, provider: &Provider, rows: &[Row]) -> Result<bool, StoreError> {
-        for row in rows.iter().filter(|row| row.is_live() && self.registry.is_group(&row.type_name)) {
-            for private in crate::private::all_stored(self.store, self.key, &row.id).await? {
+        for row in rows.iter().filter(|row| row.is_live() && self.shared.registry.is_group(&row.type_name)) {
+            for private in self.shared.all_private(&row.id).await? {
                 let has_state = (provider.written_by)(private.expose(), &provider.address).is_some();
                 if has_state && provider.writer_of(private.expose()).is_none() {
                     return Ok(true);
