@@ -14,16 +14,9 @@ use std::time::Duration;
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinHandle;
 
-/// Why a lease can no longer be relied on.
-#[derive(Debug, thiserror::Error)]
-pub(crate) enum LeaseEnd {
-    /// The lease is no longer held by this process.
-    #[error("the lease is no longer held")]
-    Lost,
-    /// The store could not be reached to renew the lease.
-    #[error("the lease could not be renewed in time")]
-    Unreachable,
-}
+/// A lease can no longer be relied on: another process holds it, or the store could not be reached to renew it.
+#[derive(Debug)]
+pub(crate) struct LeaseEnd;
 
 /// A lease that is kept alive until it is dropped.
 pub(crate) struct Lease {
@@ -69,15 +62,13 @@ impl Lease {
             return Ok(());
         }
         let (done, answer) = oneshot::channel();
-        if self.extensions.send(Extension { until: moment, done }).await.is_err() {
-            return Err(LeaseEnd::Lost);
-        }
-        answer.await.unwrap_or(Err(LeaseEnd::Lost))
+        self.extensions.send(Extension { until: moment, done }).await.map_err(|_| LeaseEnd)?;
+        answer.await.unwrap_or(Err(LeaseEnd))
     }
 
     /// Waits until the lease can no longer be relied on.
     pub(crate) async fn ended(&mut self) -> LeaseEnd {
-        (&mut self.ended).await.unwrap_or(LeaseEnd::Lost)
+        (&mut self.ended).await.unwrap_or(LeaseEnd)
     }
 }
 
@@ -106,18 +97,13 @@ impl Renewer {
             };
             let until = request.as_ref().map_or(Timestamp(0), |request| request.until);
             let renewed = self.renew(until).await;
-            let answer = match &renewed {
-                Ok(()) => Ok(()),
-                Err(StoreError::LeaseLost { .. }) => Err(LeaseEnd::Lost),
-                Err(_) => Err(LeaseEnd::Unreachable),
-            };
             if let Some(request) = request {
                 // The receiver is gone if the operation was dropped.
-                let _ = request.done.send(answer);
+                let _ = request.done.send(if renewed.is_ok() { Ok(()) } else { Err(LeaseEnd) });
             }
             pause = match renewed {
                 Ok(()) => self.ttl_millis / 3,
-                Err(StoreError::LeaseLost { .. }) => return LeaseEnd::Lost,
+                Err(StoreError::LeaseLost { .. }) => return LeaseEnd,
                 Err(error) => {
                     tracing::warn!(%error, "a lease could not be renewed; trying again");
                     // An expired lease can be renewed once the database is back, unless another process took it
@@ -126,7 +112,7 @@ impl Renewer {
                     if self.shared.clock.now()
                         >= Timestamp(self.expires_at.load(Ordering::SeqCst)).plus(grace)
                     {
-                        return LeaseEnd::Unreachable;
+                        return LeaseEnd;
                     }
                     self.ttl_millis / 12
                 }
