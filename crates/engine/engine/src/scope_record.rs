@@ -49,14 +49,7 @@ struct ScopeDoc {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     variables: BTreeMap<StackId, TargetAddress>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    next: Option<NextDoc>,
-}
-
-#[derive(Serialize, Deserialize)]
-struct NextDoc {
-    /// The digest of the old configuration. `scope` applies after the target's configuration has changed from it.
-    after: String,
-    scope: Option<String>,
+    next: Option<PendingScope>,
 }
 
 impl Record for ScopeDoc {
@@ -65,12 +58,13 @@ impl Record for ScopeDoc {
 }
 
 /// The scope of a target after a running operation has reconfigured it. Until then, calls go to the old place.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct PendingScope {
     /// The digest of the configuration before the change.
+    #[serde(rename = "after")]
     old_config_digest: String,
     /// `None` if the first call records it.
-    scope: Option<Scope>,
+    scope: Option<String>,
 }
 
 /// Where a target leads now, compared with its record.
@@ -150,7 +144,7 @@ impl ScopeRecord {
     pub(crate) fn for_properties(self, target: &Stored) -> Self {
         match self.next {
             Some(next) if next.old_config_digest != config_digest(target) => {
-                Self { variables: self.variables, ..Self::new(next.scope) }
+                Self { variables: self.variables, ..Self::new(next.scope.map(Scope::new)) }
             }
             _ => Self { next: None, ..self },
         }
@@ -159,6 +153,7 @@ impl ScopeRecord {
     /// Announces the scope that the target has once its configuration is no longer the present one.
     #[must_use]
     pub fn until_reconfigured(self, target: &Row, scope: Option<Scope>) -> Self {
+        let scope = scope.map(|scope| scope.to_string());
         let next = target
             .current
             .as_ref()
@@ -261,10 +256,10 @@ impl ScopeRecord {
         } else {
             match &mut record.next {
                 Some(next) if next.old_config_digest != config_digest(properties) => {
-                    next.scope.get_or_insert(scope)
+                    next.scope.get_or_insert_with(|| scope.to_string());
                 }
-                _ => record.scope.get_or_insert(scope),
-            };
+                _ => _ = record.scope.get_or_insert(scope),
+            }
         }
         record.store(tx, project, target)
     }
@@ -273,16 +268,8 @@ impl ScopeRecord {
     fn parse(stored: Option<StoredObject>) -> Result<Self, UnreadableRecord> {
         let Some(record) = ScopeDoc::decode_found(stored)? else { return Ok(Self::default()) };
         let ScopeDoc { scope, allows_unknown, variables, next } = record.doc;
-        Ok(Self {
-            scope: scope.map(Scope::new),
-            allows_unknown,
-            variables,
-            next: next.map(|next| PendingScope {
-                old_config_digest: next.after,
-                scope: next.scope.map(Scope::new),
-            }),
-            original: Some(record.original),
-        })
+        let original = Some(record.original);
+        Ok(Self { scope: scope.map(Scope::new), allows_unknown, variables, next, original })
     }
 
     /// Encodes the record for the store; `None` if it records nothing.
@@ -290,16 +277,11 @@ impl ScopeRecord {
         if *self == Self::default() {
             return None;
         }
-        let text = |scope: &Option<Scope>| scope.as_ref().map(|scope| scope.as_str().to_owned());
-        let next = self
-            .next
-            .as_ref()
-            .map(|next| NextDoc { after: next.old_config_digest.clone(), scope: text(&next.scope) });
         let doc = ScopeDoc {
-            scope: text(&self.scope),
+            scope: self.scope.as_ref().map(Scope::to_string),
             allows_unknown: self.allows_unknown,
             variables: self.variables.clone(),
-            next,
+            next: self.next.clone(),
         };
         let mut object = doc.new_object(&record_id(target), Some(project));
         if let Some(original) = &self.original {
@@ -333,8 +315,7 @@ mod tests {
     #[test]
     fn an_announced_scope_holds_only_once_the_configuration_has_changed() {
         let at = |host: &str| Stored::Plain(json!({ "config": { "Host": host } }));
-        let next =
-            PendingScope { old_config_digest: config_digest(&at("old")), scope: Some(Scope::new("b")) };
+        let next = PendingScope { old_config_digest: config_digest(&at("old")), scope: Some("b".to_owned()) };
         let record = ScopeRecord { next: Some(next), ..ScopeRecord::new(Some(Scope::new("a"))) };
         assert_eq!(record.clone().for_properties(&at("old")), ScopeRecord::new(Some(Scope::new("a"))));
         assert_eq!(record.for_properties(&at("new")), ScopeRecord::new(Some(Scope::new("b"))));

@@ -501,7 +501,7 @@ impl Driver {
         let mut sources = SecretSources::default();
         for output in outputs {
             let location = self.locate(Some(&output.stack), &output.target);
-            sources.put(output, location);
+            sources.insert((output.stack.clone(), output.target.clone()), location);
         }
         sources
     }

@@ -10,23 +10,10 @@ use formwork_core_model::{
     ErrorCode, Failure, Json, OperationErrorCode, Secret, SecretSlots, SlotId, StackId, TargetRev, Timestamp,
 };
 use formwork_engine_core::{Call, CallKind, SecretFill, SecretOutput, SecretPiece, select};
+use std::collections::BTreeMap;
 
 /// The targets of the objects whose secrets a call needs.
-#[derive(Debug, Default)]
-pub(crate) struct SecretSources(Vec<((StackId, TargetRev), TargetLocation)>);
-
-impl SecretSources {
-    pub(crate) fn put(&mut self, output: &SecretOutput, location: TargetLocation) {
-        self.0.push(((output.stack.clone(), output.target.clone()), location));
-    }
-
-    fn location(&self, output: &SecretOutput) -> Option<&TargetLocation> {
-        let of = |((stack, target), _): &&((StackId, TargetRev), TargetLocation)| {
-            *stack == output.stack && *target == output.target
-        };
-        self.0.iter().find(of).map(|(_, location)| location)
-    }
-}
+pub(crate) type SecretSources = BTreeMap<(StackId, TargetRev), TargetLocation>;
 
 /// The secrets of other objects that a call needs.
 pub(crate) fn outputs(call: &Call) -> impl Iterator<Item = &SecretOutput> {
@@ -92,7 +79,8 @@ impl Calls {
         not_after: Timestamp,
     ) -> Result<Result<Secret<Json>, &'static str>, CallNotMade> {
         let plugin = self.shared.registry.require(&output.type_name).map_err(CallNotMade::Refused)?;
-        let location = sources.location(output).ok_or_else(|| refused(output, "its target is unknown"))?;
+        let location = sources.get(&(output.stack.clone(), output.target.clone()));
+        let location = location.ok_or_else(|| refused(output, "its target is unknown"))?;
         let target_config = self.target_config(&*plugin, location).await.map_err(CallNotMade::Refused)?;
         let request = secret_request(&output.type_name, &output.native_id, target_config);
         let private = self.private_of(&*plugin, &output.row, &output.type_name, &output.native_id).await?;

@@ -7,7 +7,7 @@ use formwork_core_model::{
 };
 use formwork_engine_core::{SecretFill, SecretPiece, shown_by};
 use formwork_planner::SecretIndex;
-use formwork_secret::Redactor;
+use formwork_secret::{Redactor, for_each_text};
 use parking_lot::Mutex;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -51,7 +51,9 @@ impl OperationRedactor {
     pub(crate) fn add(&mut self, secret: &Json) {
         self.index.add_value(secret);
         self.parts.add(secret);
-        self.longest_secret = self.longest_secret.max(MAX_ENCODING_FACTOR * longest_text(secret));
+        for_each_text(secret, &mut |text| {
+            self.longest_secret = self.longest_secret.max(MAX_ENCODING_FACTOR * text.len());
+        });
     }
 
     /// Keeps the public names of these declarations readable in messages, even if they are parts of secrets.
@@ -267,23 +269,9 @@ pub(crate) fn earlier_secrets<'a>(rows: impl IntoIterator<Item = &'a Row>, key: 
     index
 }
 
-/// The length of the longest string in a value.
-fn longest_text(value: &Json) -> usize {
-    match value {
-        Json::String(text) => text.len(),
-        Json::Array(items) => items.iter().map(longest_text).max().unwrap_or(0),
-        Json::Object(members) => members.values().map(longest_text).max().unwrap_or(0),
-        _ => 0,
-    }
-}
-
 /// Truncates a string to at most `longest` bytes, at a character boundary.
 fn truncate(text: &str, longest: usize) -> &str {
-    if text.len() <= longest {
-        return text;
-    }
-    let end = (0..=longest).rev().find(|&end| text.is_char_boundary(end)).unwrap_or(0);
-    &text[..end]
+    &text[..text.floor_char_boundary(longest)]
 }
 
 #[cfg(test)]
