@@ -98,27 +98,20 @@ pub(crate) async fn find(
     location: &TargetLocation,
     places: SecretPlaces,
     owned: Vec<(TargetLocation, OwnedIds)>,
-) -> LookupResult {
-    let plugin = match calls.shared.registry.require(&call.type_name) {
-        Ok(plugin) => plugin,
-        Err(failure) => return LookupResult::Failed { failure },
-    };
-    let target_config = match calls.target_config(&*plugin, location).await {
-        Ok(config) => config,
-        Err(failure) => return LookupResult::Failed { failure },
-    };
+) -> Result<LookupResult, Failure> {
+    let plugin = calls.shared.registry.require(&call.type_name)?;
+    let target_config = calls.target_config(&*plugin, location).await?;
     let owned = OwnedIds::near(calls, location, owned).await;
     let redactor = calls.secrets.of_step(Some(call.step));
     let search =
         ObjectSearch { calls, plugin, call: &call, target_config, places: &places, owned: &owned, redactor };
-    let found = match &call.lookup {
+    match &call.lookup {
         Lookup::ByNativeId(native_id) => search.by_native_id(native_id).await,
         Lookup::ByUnique(unique) => search.by_unique(unique).await,
         Lookup::Token | Lookup::None => {
             Ok(LookupResult::Unsure { detail: "objects of this type cannot be looked up".to_owned() })
         }
-    };
-    found.unwrap_or_else(|failure| LookupResult::Failed { failure })
+    }
 }
 
 impl ObjectSearch<'_> {

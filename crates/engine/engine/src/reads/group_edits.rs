@@ -3,13 +3,11 @@
 //! A parcel carries objects from one edit to the next while they are moved.
 
 use crate::ObserveRequest;
-use crate::calls::answer::imported;
-use crate::concurrency::Purpose;
 use crate::reads::observe::Observer;
 use crate::secrets::to_digests::{Secrecy, SecretPlaces, conceal};
 use formwork_core_model::group::{EDIT, Edit, Edited, PARCEL};
 use formwork_core_model::{ErrorCode, Failure, Json, NativeId, Row, Secret, SecretSlots, Stored};
-use formwork_plugin::{CallContext, ImportRequest, ImportSource, Private};
+use formwork_plugin::{ImportRequest, ImportSource, Private};
 use serde::Deserialize as _;
 
 /// The least timeout of one edit, in milliseconds. It may have to ask where several targets lead.
@@ -59,8 +57,7 @@ impl Observer {
 
         let mut stored_bytes = None;
         if let Some((row, own)) = question.row.and_then(|row| Some((row, row.current.as_ref()?))) {
-            let loaded = self.shared.stored_private(&row.id, &own.type_name, &own.native_id).await;
-            stored_bytes = loaded?;
+            stored_bytes = self.shared.stored_private(&row.id, &own.type_name, &own.native_id).await?;
             // Without bytes, the plugin would take the group for a new one.
             if stored_bytes.is_none() {
                 let message =
@@ -76,20 +73,7 @@ impl Observer {
         let source = ImportSource::Known { native_id: object.native_id.clone(), private: stored_bytes };
         let import = ImportRequest::new(group.type_name.clone(), Secret::new(members.into()), source);
 
-        let context = CallContext {
-            trace: request.trace.clone(),
-            stack: Some(group.stack.clone()),
-            label: Some(group.label.clone()),
-            ..self.context(0)
-        };
-        let ask = |context: CallContext| {
-            let plugin = &*plugin;
-            let import = import.clone();
-            async move { plugin.import(&context, import).await }
-        };
-        let timeout_millis = request.timeout_of(&group.type_name, TIMEOUT_MILLIS);
-        let client = self.client(&*plugin, &object.target.name, context, timeout_millis, request.share);
-        let answer = client.call_with_retries(&group.type_name, Purpose::Import, ask, imported).await;
+        let answer = self.send_import(&request, group, &*plugin, import, TIMEOUT_MILLIS).await;
         let answer = answer.map_err(|error| error.failure(&config.redactor))?.ok_or_else(unsupported)?;
         let mut result = answer.declaration.ok_or_else(unsupported)?.into_exposed();
         let edited = Edited::deserialize(&result[EDIT]).map_err(|_| unsupported())?;

@@ -1,7 +1,7 @@
 //! Asks plugins to import existing objects. Nothing is changed or stored.
 
 use crate::ObserveRequest;
-use crate::calls::answer::imported;
+use crate::calls::answer::{QueryError, imported};
 use crate::concurrency::{MAX_READS, Purpose};
 use crate::progress::{self, CallKind};
 use crate::reads::observe::Observer;
@@ -10,7 +10,7 @@ use crate::secrets::to_digests::{Secrecy, conceal, with_contents};
 use crate::targets::Config;
 use crate::versions::VersionChoice;
 use formwork_core_model::{Failure, Path, Row, RowId, Secret, SecretSlots, Stored, Timestamp};
-use formwork_plugin::{CallContext, ImportRequest, ImportSource, Imported};
+use formwork_plugin::{CallContext, ImportRequest, ImportSource, Imported, ResourcePlugin};
 use futures_util::StreamExt as _;
 use futures_util::stream;
 use std::collections::BTreeMap;
@@ -79,21 +79,7 @@ impl Observer {
         let plugin = self.shared.registry.require(&row.type_name)?;
         let mut import = ImportRequest::new(row.type_name.clone(), config.for_plugin(&*plugin), source);
         import.wants_declaration = wants_declaration;
-        let context = CallContext {
-            trace: request.trace.clone(),
-            stack: Some(row.stack.clone()),
-            label: Some(row.label.clone()),
-            ..self.context(0)
-        };
-        let ask = |context: CallContext| {
-            let plugin = &*plugin;
-            let import = import.clone();
-            async move { plugin.import(&context, import).await }
-        };
-        let target = row.current.as_ref().map_or_else(|| "".into(), |object| object.target.name.clone());
-        let timeout_millis = request.timeout_of(&row.type_name, TIMEOUT_MILLIS);
-        let client = self.client(&*plugin, &target, context, timeout_millis, request.share);
-        let answer = client.call_with_retries(&row.type_name, Purpose::Import, ask, imported).await;
+        let answer = self.send_import(request, row, &*plugin, import, TIMEOUT_MILLIS).await;
         let answer = answer.map_err(|error| error.failure(&config.redactor))?;
         let places = with_contents(row, self.shared.registry.hints(), secret_paths.into_iter().collect());
         Ok(answer.map(|answer| {
@@ -111,5 +97,30 @@ impl Observer {
             let stored = conceal(answer.properties.clone(), &[], secrecy);
             ImportedObject { answer, stored, at: self.shared.clock.now() }
         }))
+    }
+
+    /// Sends an import to the target of a row's current object. Its timeout is at least `least_millis`.
+    pub(super) async fn send_import(
+        &self,
+        request: &ObserveRequest,
+        row: &Row,
+        plugin: &dyn ResourcePlugin,
+        import: ImportRequest,
+        least_millis: u64,
+    ) -> Result<Option<Imported>, QueryError> {
+        let context = CallContext {
+            trace: request.trace.clone(),
+            stack: Some(row.stack.clone()),
+            label: Some(row.label.clone()),
+            ..self.context(0)
+        };
+        let ask = |context: CallContext| {
+            let import = import.clone();
+            async move { plugin.import(&context, import).await }
+        };
+        let target = row.current.as_ref().map_or_else(|| "".into(), |object| object.target.name.clone());
+        let timeout_millis = request.timeout_of(&row.type_name, least_millis);
+        let client = self.client(plugin, &target, context, timeout_millis, request.share);
+        client.call_with_retries(&row.type_name, Purpose::Import, ask, imported).await
     }
 }

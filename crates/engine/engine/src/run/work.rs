@@ -296,6 +296,7 @@ impl Work {
             let _turn = requester.acquire(1).await;
             call.deadline = call.deadline.plus(calls.shared.clock.now().since(asked_at));
             let found = find(&calls, call, &location, places, owned).await;
+            let found = found.unwrap_or_else(|failure| LookupResult::Failed { failure });
             TaskOutput::Input(Input::LookupDone { step, found })
         });
     }
