@@ -1,8 +1,8 @@
 //! The durable state of an operation, rebuilt from its journal. Applying a record is the only way to change it.
 
 use formwork_core_model::{
-    Action, Entry, Failure, Guard, IntentKind, JournalEntry, NativeId, OperationStatus, Outcome, Plan, RowId,
-    Step, StepId, Timestamp,
+    Action, Attempt, Entry, Failure, Guard, IntentKind, JournalEntry, NativeId, OperationStatus, Outcome,
+    Plan, RowId, Step, StepId, Timestamp,
 };
 use rustc_hash::FxHashMap;
 
@@ -238,11 +238,7 @@ impl DurableState {
                 track.acts_on.clone_from(&intent.native_id);
             }
             Entry::Accepted { attempt, request_id, poll_at, deadline, .. } => {
-                let Some(track) = self.begin(TrackKey::from_intent(attempt.step, attempt.kind), entry.at)
-                else {
-                    return;
-                };
-                track.attempt = attempt.number;
+                let Some(track) = self.begin_attempt(*attempt, entry.at) else { return };
                 track.was_accepted = true;
                 track.phase = Phase::Accepted {
                     request_id: request_id.clone(),
@@ -251,22 +247,14 @@ impl DurableState {
                 };
             }
             Entry::RetryAt { attempt, at, failure, in_doubt } => {
-                let Some(track) = self.begin(TrackKey::from_intent(attempt.step, attempt.kind), entry.at)
-                else {
-                    return;
-                };
-                track.attempt = attempt.number;
+                let Some(track) = self.begin_attempt(*attempt, entry.at) else { return };
                 track.phase = Phase::Backoff { at: *at };
                 track.retries += 1;
                 track.in_doubt = *in_doubt;
                 track.failure = Some(Box::new(failure.clone()));
             }
             Entry::Ambiguous { attempt, resolve_at, failure } => {
-                let Some(track) = self.begin(TrackKey::from_intent(attempt.step, attempt.kind), entry.at)
-                else {
-                    return;
-                };
-                track.attempt = attempt.number;
+                let Some(track) = self.begin_attempt(*attempt, entry.at) else { return };
                 track.phase = Phase::Doubtful { resolve_at: *resolve_at };
                 track.doubts += 1;
                 track.in_doubt = true;
@@ -296,6 +284,13 @@ impl DurableState {
         Some(track)
     }
 
+    /// Like [`begin`](Self::begin), for an entry about the outcome of an attempt.
+    fn begin_attempt(&mut self, attempt: Attempt, at: Timestamp) -> Option<&mut Track> {
+        let track = self.begin(TrackKey::from_intent(attempt.step, attempt.kind), at)?;
+        track.attempt = attempt.number;
+        Some(track)
+    }
+
     /// Records the outcome of a step or its undo, its effect on the row, and whether it fails the operation.
     fn settle(
         &mut self,
@@ -309,35 +304,20 @@ impl DurableState {
         self.ended += 1;
         let action = plan.step(key.step).map(|step| &step.action);
         let own = self.own.entry(row.clone()).or_default();
-        let ending = match outcome {
-            Outcome::Present { object, deposes } => {
-                own.rises += 1;
-                let replaced = *deposes || action == Some(&Action::Replace);
-                Ending { how: OutcomeKind::Present, order, made: Some(object.native_id.clone()), replaced }
-            }
-            Outcome::Partial { object, .. } => Ending {
-                how: OutcomeKind::Partial,
-                order,
-                made: Some(object.native_id.clone()),
-                replaced: false,
-            },
+        let how = OutcomeKind::from_outcome(outcome);
+        let made = match outcome {
+            Outcome::Present { object, .. } | Outcome::Partial { object, .. } => Some(object),
             // Record the adopted object, so that a rollback releases it.
-            Outcome::Recorded { object: Some(object) } if matches!(action, Some(Action::Adopt { .. })) => {
-                Ending {
-                    how: OutcomeKind::Recorded,
-                    order,
-                    made: Some(object.native_id.clone()),
-                    replaced: false,
-                }
-            }
-            other => Ending { how: OutcomeKind::from_outcome(other), order, made: None, replaced: false },
+            Outcome::Recorded { object } if matches!(action, Some(Action::Adopt { .. })) => object.as_ref(),
+            _ => None,
         };
-        if ending.how == OutcomeKind::Absent {
-            own.rises += 1;
-            own.deleted_first |= action == Some(&Action::Delete { replacing: true });
-        }
-        own.resolved |= action == Some(&Action::Resolve) && ending.how == OutcomeKind::Present;
-        let how = ending.how;
+        let deposes = matches!(outcome, Outcome::Present { deposes: true, .. });
+        let replaced = deposes || how == OutcomeKind::Present && action == Some(&Action::Replace);
+        let ending = Ending { how, order, made: made.map(|object| object.native_id.clone()), replaced };
+        own.rises += u64::from(matches!(how, OutcomeKind::Present | OutcomeKind::Absent));
+        own.deleted_first |=
+            how == OutcomeKind::Absent && action == Some(&Action::Delete { replacing: true });
+        own.resolved |= how == OutcomeKind::Present && action == Some(&Action::Resolve);
         let Some(track) = self.track_mut(key) else { return };
         // A late answer can settle a step a second time. The step is then not counted as a failure again.
         let again = track.is_settled();

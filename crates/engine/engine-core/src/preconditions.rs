@@ -127,8 +127,7 @@ impl Preconditions<'_> {
             return Ok(());
         };
         let is_settled = |on: &StepId| {
-            let ending = self.progress.facts.steps.get(on.index()).and_then(|facts| facts.forward.ending());
-            *on == step.id || ending.is_some_and(|ending| ending.how.is_success())
+            *on == step.id || self.progress.ending(*on).is_some_and(|ending| ending.how.is_success())
         };
         if replacement.after_steps.iter().all(is_settled) {
             self.values.prepare(replacement).map(drop)
@@ -146,8 +145,7 @@ impl Preconditions<'_> {
             return None;
         }
         let failed = |on: &&StepId| {
-            let ending = self.progress.facts.steps.get(on.index()).and_then(|facts| facts.forward.ending());
-            ending.is_some_and(|ending| !ending.how.is_success())
+            self.progress.ending(**on).is_some_and(|ending| !ending.how.is_success())
                 && self.progress.step(**on).is_some_and(is_cleanup)
         };
         step.after_steps.iter().find(failed).map(|holder| self.progress.skip_reason(*holder))

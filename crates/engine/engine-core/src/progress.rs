@@ -254,33 +254,44 @@ impl Progress {
         self.facts.track(key).is_some_and(Track::is_open)
     }
 
+    /// How a step has ended, if it has.
+    pub(crate) fn ending(&self, step: StepId) -> Option<&Ending> {
+        self.facts.steps.get(step.index())?.forward.ending()
+    }
+
+    /// Whether a step has ended in this way.
+    pub(crate) fn has_ended_as(&self, step: StepId, how: OutcomeKind) -> bool {
+        self.ending(step).is_some_and(|ending| ending.how == how)
+    }
+
+    /// How long the effect of a call may take to become visible, in milliseconds.
+    pub(crate) fn settle_millis(&self, key: TrackKey) -> u64 {
+        self.called_capabilities(key).map_or(0, |capabilities| capabilities.settle_millis)
+    }
+
     /// Whether a step has ended without being skipped.
     pub(crate) fn took_part(&self, step: StepId) -> bool {
-        let ending = self.facts.steps[step.index()].forward.ending();
-        ending.is_some_and(|ending| ending.how != OutcomeKind::Skipped)
+        self.ending(step).is_some_and(|ending| ending.how != OutcomeKind::Skipped)
     }
 
     /// Whether a step ended with an unknown outcome.
     pub(crate) fn is_unknown(&self, step: StepId) -> bool {
-        let ending = self.facts.steps.get(step.index()).and_then(|facts| facts.forward.ending());
-        ending.is_some_and(|ending| ending.how == OutcomeKind::Unknown)
+        self.has_ended_as(step, OutcomeKind::Unknown)
     }
 
     /// Whether the step `on` was a replacement whose create failed with `ALREADY_EXISTS`, so that its fallback runs.
     pub(crate) fn has_collided(&self, on: StepId) -> bool {
-        let track = self.facts.steps.get(on.index()).map(|facts| &facts.forward);
-        track.and_then(|track| track.ending()).is_some_and(|ending| ending.how == OutcomeKind::Collided)
+        self.has_ended_as(on, OutcomeKind::Collided)
     }
 
     /// Whether the step `on` has replaced its row's object.
     pub(crate) fn was_replaced(&self, on: StepId) -> bool {
-        let track = self.facts.steps.get(on.index()).map(|facts| &facts.forward);
-        track.and_then(|track| track.ending()).is_some_and(|ending| ending.replaced)
+        self.ending(on).is_some_and(|ending| ending.replaced)
     }
 
     /// The object that a step created, updated or adopted.
     pub(crate) fn made_by(&self, step: StepId) -> Option<NativeId> {
-        self.facts.steps.get(step.index())?.forward.ending()?.made.clone()
+        self.ending(step)?.made.clone()
     }
 
     pub(crate) fn undo_ending(&self, step: StepId) -> Option<&Ending> {
@@ -289,8 +300,7 @@ impl Progress {
 
     /// The effect of a settled step on the steps that wait for it.
     pub(crate) fn consequence(&self, step: StepId) -> Consequence {
-        let success =
-            self.facts.steps[step.index()].forward.ending().is_some_and(|ending| ending.how.is_success());
+        let success = self.ending(step).is_some_and(|ending| ending.how.is_success());
         let leak = self.is_leak(step);
         let cleanup = matches!(self.plan.steps[step.index()].action, Action::Cleanup { .. });
         let teardown = self.plan.kind == OperationKind::Delete;
@@ -308,10 +318,7 @@ impl Progress {
     pub(crate) fn skip_reason(&self, step: StepId) -> Failure {
         let track = self.facts.steps.get(step.index()).map(|facts| &facts.forward);
         if let Some(failure) = track.and_then(|track| track.failure.as_deref()) {
-            let skipped = track
-                .and_then(|track| track.ending())
-                .is_some_and(|ending| ending.how == OutcomeKind::Skipped);
-            if skipped {
+            if self.has_ended_as(step, OutcomeKind::Skipped) {
                 return failure.clone();
             }
             let label = self.step(step).map_or("", |step| step.label.as_str());

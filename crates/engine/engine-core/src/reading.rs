@@ -60,9 +60,8 @@ pub(crate) fn loses_new_content(
 /// replacement gives up, and its old object is then gone without any drift.
 pub(crate) fn has_overwritten_beside(progress: &Progress, step: &Step) -> bool {
     let has_overwritten = |other: &Step| {
-        let ending = progress.facts.steps.get(other.id.index()).and_then(|facts| facts.forward.ending());
         let object = progress.row_for(&other.row).and_then(|row| row.current.as_ref());
-        ending.is_some_and(|ending| ending.how == OutcomeKind::Present)
+        progress.has_ended_as(other.id, OutcomeKind::Present)
             && object.and_then(|object| object.echo.at(&Path::of([EXISTED])))
                 == Some(Stored::Plain(true.into()))
     };

@@ -28,7 +28,7 @@ impl Recovery {
         now: Timestamp,
         key: TrackKey,
     ) -> Option<Timestamp> {
-        let settle = progress.called_capabilities(key).map_or(0, |capabilities| capabilities.settle_millis);
+        let settle = progress.settle_millis(key);
         let intent = progress.intent(key).filter(|intent| self.caller_may_live && now < intent.not_after)?;
         Some(intent.not_after.plus(settle))
     }

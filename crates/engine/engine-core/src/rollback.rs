@@ -20,7 +20,8 @@ type Newest = BTreeSet<(Reverse<u32>, StepId)>;
 /// The undos of all stacks that roll back.
 #[derive(Debug, Default)]
 pub(crate) struct Rollback {
-    stage: Stage,
+    /// It starts once a step has failed, and none is in flight any more.
+    has_started: bool,
     /// For each step that began, how many of its dependents are not undone yet.
     waiting: FxHashMap<StepId, u32>,
     /// The order between stacks, in reverse.
@@ -38,17 +39,9 @@ pub(crate) struct Rollback {
     needed: FxHashMap<StepId, KeepReason>,
 }
 
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-enum Stage {
-    /// Not started: nothing has failed, or a step is still in flight.
-    #[default]
-    Before,
-    Undoing,
-}
-
 impl Rollback {
     pub(crate) fn has_started(&self) -> bool {
-        self.stage == Stage::Undoing
+        self.has_started
     }
 
     /// Whether an undo no longer waits for its dependents, and has not begun.
@@ -59,7 +52,7 @@ impl Rollback {
     /// Orders the undos: a step is undone after all steps that depend on it, directly or through steps that
     /// have nothing to undo.
     pub(crate) fn start(&mut self, progress: &Progress) {
-        self.stage = Stage::Undoing;
+        self.has_started = true;
         self.needed = needed::find(progress);
         let began: Vec<StepId> = (progress.layout.rolling_back())
             .flat_map(|stack| &progress.layout.stacks[stack].waves)
@@ -95,7 +88,7 @@ impl Rollback {
                 self.begin_undo(progress, step);
                 continue;
             }
-            let order = progress.facts.steps[step.index()].forward.ending().map_or(0, |ending| ending.order);
+            let order = progress.ending(step).map_or(0, |ending| ending.order);
             let ready =
                 if progress.layout.is_serial(step) { &mut self.ready_serial } else { &mut self.ready };
             ready.insert((Reverse(order), step));
@@ -210,8 +203,7 @@ impl Rollback {
         step: StepId,
     ) -> Option<Failure> {
         let user = progress.layout.dependents(step).find(|other| {
-            let made =
-                || progress.facts.steps[other.index()].forward.ending().is_some_and(|end| end.made.is_some());
+            let made = || progress.ending(*other).is_some_and(|end| end.made.is_some());
             let stays = !stopped[progress.layout.stack_of(*other)]
                 || progress.undo_ending(*other).is_some_and(|ending| !ending.how.is_success());
             // The needs of such an object are known, and are not all the steps that it waited for.
@@ -243,7 +235,7 @@ impl Rollback {
 
     /// Handles a step that a late answer settled again: its object is undone with the rest.
     pub(crate) fn settled_again(&mut self, progress: &Progress, step: StepId) {
-        if self.stage == Stage::Undoing && progress.layout.rolls_back(step) && needs_undo(progress, step) {
+        if self.has_started && progress.layout.rolls_back(step) && needs_undo(progress, step) {
             self.queue_undos(progress, vec![step]);
         }
     }

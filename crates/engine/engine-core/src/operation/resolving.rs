@@ -27,8 +27,7 @@ impl Operation {
         let Some(track) = self.progress.facts.track(key) else { return };
         let Some(intent) = self.progress.intent(key) else { return };
         let again = self.repeats(key, intent);
-        let settle =
-            self.progress.called_capabilities(key).map_or(0, |capabilities| capabilities.settle_millis);
+        let settle = self.progress.settle_millis(key);
         let may_land = !answered && now < intent.not_after.plus(settle) && !track.in_doubt;
         let landed = now.max(intent.not_after).plus(settle);
         let soon = self.retry_rules().next_attempt(now, key, &failure);
@@ -181,8 +180,7 @@ impl Operation {
         {
             self.live.again.insert(key);
         } else if intent.kind == IntentKind::Create && findable(&intent) {
-            let settle =
-                self.progress.called_capabilities(key).map_or(0, |capabilities| capabilities.settle_millis);
+            let settle = self.progress.settle_millis(key);
             self.schedule_resolution(now, key, now.max(intent.not_after.plus(settle)), failure);
         } else if intent.kind == IntentKind::Create {
             self.end_in_doubt(now, key, failure);

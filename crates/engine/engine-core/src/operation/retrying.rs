@@ -61,8 +61,7 @@ impl Operation {
             return self.not_made(now, key, self.retry_rules().retries(key), false, failure);
         }
         // The lookup is not journaled: after a crash during it, the create counts as unanswered.
-        let settle =
-            self.progress.called_capabilities(key).map_or(0, |capabilities| capabilities.settle_millis);
+        let settle = self.progress.settle_millis(key);
         self.live.set(&self.progress, now, key, Activity::CheckPause(Box::new(failure)));
         let timer = Timer { key: TimerKey::Resolve(key.step, IntentKind::Create), at: now.plus(settle) };
         self.out.then.push(Act::SetTimer(timer));

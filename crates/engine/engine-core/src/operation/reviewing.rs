@@ -111,8 +111,7 @@ impl Operation {
     /// Handles the read of a withheld delete's object. The read is repeated once the delete can no longer take effect,
     /// unless the object is gone and no other can get its id.
     pub(super) fn on_withheld_delete_read(&mut self, now: Timestamp, key: TrackKey, answer: &ReadAnswer) {
-        let settle_millis =
-            self.progress.called_capabilities(key).map_or(0, |capabilities| capabilities.settle_millis);
+        let settle_millis = self.progress.settle_millis(key);
         let call_ends = self.progress.intent(key).map_or(now, |intent| intent.not_after.plus(settle_millis));
         let is_final = *answer == ReadAnswer::Gone
             && unknown_outcome::delete_may_land_until(&self.progress, now, key).is_none();
