@@ -281,15 +281,6 @@ pub enum TimerKey {
 }
 
 impl Batch {
-    pub(crate) fn new(
-        entries: Vec<JournalEntry>,
-        rows: Vec<Row>,
-        events: Vec<Event>,
-        then: Vec<Act>,
-    ) -> Self {
-        Self { entries, rows, events, then, row_indices: FxHashMap::default() }
-    }
-
     /// Removes and returns the permit requests. They call no provider, so they may be granted before the
     /// batch is durable; the result of a grant is committed and started like any other. One commit then
     /// covers both the end of a step and the intents of the steps that waited for it.
@@ -307,7 +298,7 @@ impl Batch {
 
     /// Whether there is nothing to store and nothing to start.
     pub fn is_empty(&self) -> bool {
-        self.entries.is_empty() && self.rows.is_empty() && self.events.is_empty() && self.then.is_empty()
+        !self.has_records() && self.then.is_empty()
     }
 
     /// Whether there is something to store.
@@ -355,11 +346,11 @@ impl Batch {
         F: Future<Output = Result<(), E>>,
     {
         let finish = self.finish().map(|(status, failure)| (status, failure.cloned()));
-        let Self { entries, rows, events, then, .. } = self;
-        if !(entries.is_empty() && rows.is_empty() && events.is_empty()) {
+        if self.has_records() {
+            let Self { entries, rows, events, .. } = self;
             commit(Records { entries, rows, events, finish }).await?;
         }
-        Ok(then)
+        Ok(self.then)
     }
 }
 
@@ -388,7 +379,8 @@ pub(crate) struct Draft {
 impl Draft {
     /// Completes the batch with a copy of each changed row from `rows`.
     pub(crate) fn into_batch(self, rows: &IndexMap<RowId, Row>) -> Batch {
-        let touched = self.touched.iter().filter_map(|id| rows.get(id).cloned());
-        Batch::new(self.entries, touched.collect(), self.events, self.then)
+        let rows = self.touched.iter().filter_map(|id| rows.get(id).cloned()).collect();
+        let Self { entries, events, then, .. } = self;
+        Batch { entries, rows, events, then, row_indices: FxHashMap::default() }
     }
 }

@@ -36,36 +36,32 @@ impl CallBuilder<'_> {
         let row = self.progress.row_for(&step.row).ok_or_else(|| missing_object(step))?;
         let kind = self.progress.kind(key);
         let earlier = self.progress.intent(key);
-        let mut pending_call = match pending_call {
-            PendingCall::Send(prepared) | PendingCall::Repeat(prepared) if kind == IntentKind::Update => {
-                PendingCall::Send(self.values.with_live_values(step, row, prepared))
+        let pending_call = match pending_call {
+            PendingCall::Send(mut prepared) => {
+                if kind == IntentKind::Update {
+                    prepared = self.values.with_live_values(step, row, prepared);
+                }
+                self.values.conceal_pasted(step, &mut prepared);
+                PendingCall::Send(prepared)
             }
-            other => other,
+            delete @ PendingCall::Delete(_) => delete,
         };
-        if let PendingCall::Send(prepared) | PendingCall::Repeat(prepared) = &mut pending_call {
-            self.values.conceal_pasted(step, prepared);
-        }
         let object = acted_on(row, step, kind, &pending_call);
         if object.is_none() && kind != IntentKind::Create {
             return Err(missing_object(step));
         }
         // A repeated call keeps the earlier intent's type, target, generation and token.
-        let type_name = match (earlier, object) {
-            (Some(earlier), _) => &earlier.type_name,
-            (None, Some(object)) => &object.type_name,
-            (None, None) => &step.type_name,
+        let (type_name, target) = match (earlier, object) {
+            (Some(earlier), _) => (&earlier.type_name, &earlier.target),
+            (None, Some(object)) => (&object.type_name, &object.target),
+            (None, None) => (&step.type_name, &step.target),
         };
         let pinned = self.progress.pinned(type_name).or_else(|| self.progress.pinned(&step.type_name));
         let PinnedType { schema, capabilities, .. } = pinned.ok_or_else(|| missing_object(step))?;
         let native_id = object.map(|object| object.native_id.clone());
         let sent = match &pending_call {
-            PendingCall::Send(prepared) | PendingCall::Repeat(prepared) => prepared.sent.clone(),
+            PendingCall::Send(prepared) => prepared.sent.clone(),
             PendingCall::Delete(_) => Stored::empty_object(),
-        };
-        let target = match (earlier, object) {
-            (Some(earlier), _) => &earlier.target,
-            (None, Some(object)) => &object.target,
-            (None, None) => &step.target,
         };
         let generation = earlier.map_or(row.generation, |earlier| earlier.generation);
         // See `token` for why only calls that cannot create an object get a token per operation.
@@ -117,7 +113,7 @@ impl CallBuilder<'_> {
     ) -> CallKind {
         match (pending_call, updated) {
             (PendingCall::Delete(native_id), _) => CallKind::Delete { native_id },
-            (PendingCall::Send(prepared) | PendingCall::Repeat(prepared), Some(object)) => {
+            (PendingCall::Send(prepared), Some(object)) => {
                 let ownership = self.progress.ownership(step);
                 let sent = still_owned(&surely_sent(object, schema), &prepared.sent, ownership);
                 CallKind::Update {
@@ -135,7 +131,7 @@ impl CallBuilder<'_> {
                     kept: prepared.kept,
                 }
             }
-            (PendingCall::Send(prepared) | PendingCall::Repeat(prepared), None) => {
+            (PendingCall::Send(prepared), None) => {
                 CallKind::Create { properties: prepared.sent, secrets: prepared.fills }
             }
         }
@@ -217,8 +213,8 @@ fn acted_on<'r>(
 ) -> Option<&'r Object> {
     match pending_call {
         PendingCall::Delete(native_id) => object_for_step(row, step, native_id),
-        PendingCall::Send(_) | PendingCall::Repeat(_) if kind == IntentKind::Update => row.current.as_ref(),
-        PendingCall::Send(_) | PendingCall::Repeat(_) => None,
+        PendingCall::Send(_) if kind == IntentKind::Update => row.current.as_ref(),
+        PendingCall::Send(_) => None,
     }
 }
 

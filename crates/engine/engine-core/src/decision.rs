@@ -42,13 +42,18 @@ pub fn needs_decision(plan: &Plan, row: &Row) -> bool {
     intent.request_id.is_none() && intent.lookup != Lookup::Token && !findable(intent)
 }
 
-/// The metadata of an unknown create's failure, with `unknown_outcome`: the name that a decision takes.
-pub(crate) fn with_name(meta: Option<Json>, plan: &Plan, step: &Step) -> Json {
-    let mut members = match meta {
+/// The members of a failure's metadata. Any other value than an object becomes the member `details`.
+pub(crate) fn meta_members(meta: Option<Json>) -> serde_json::Map<String, Json> {
+    match meta {
         Some(Json::Object(members)) => members,
         Some(other) => serde_json::Map::from_iter([("details".to_owned(), other)]),
         None => serde_json::Map::new(),
-    };
+    }
+}
+
+/// The metadata of an unknown create's failure, with `unknown_outcome`: the name that a decision takes.
+pub(crate) fn with_name(meta: Option<Json>, plan: &Plan, step: &Step) -> Json {
+    let mut members = meta_members(meta);
     members.insert("unknown_outcome".to_owned(), shortest_name(plan, step).into());
     Json::Object(members)
 }

@@ -1,5 +1,6 @@
 //! Builds an operation's result.
 
+use crate::decision::meta_members;
 use crate::durable_state::{CancelMode, FirstFailure, TrackKey};
 use crate::progress::Progress;
 use crate::recovery::Recovery;
@@ -57,11 +58,7 @@ pub(crate) fn is_cancel_too_late(progress: &Progress) -> bool {
 /// lists all failures if there are several.
 fn failed_at(progress: &Progress, step: StepId) -> Failure {
     let mut failure = progress.last_failure(TrackKey::forward(step));
-    let mut meta = match failure.meta.take() {
-        Some(Json::Object(meta)) => meta,
-        Some(other) => serde_json::Map::from_iter([("details".to_owned(), other)]),
-        None => serde_json::Map::new(),
-    };
+    let mut meta = meta_members(failure.meta.take());
     if let Some(step) = progress.step(step) {
         meta.insert("logical_id".to_owned(), json!(step.label));
         meta.insert("resource_type".to_owned(), json!(step.type_name));

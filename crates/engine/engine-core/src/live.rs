@@ -52,13 +52,12 @@ pub(crate) enum Activity {
 
 /// A call that is waiting for its permit.
 #[derive(Debug)]
+#[expect(clippy::large_enum_variant, reason = "it is boxed as a whole while it waits")]
 pub(crate) enum PendingCall {
     /// Create or update with these properties.
     Send(ResolvedProperties),
     /// Delete the object with this id.
     Delete(NativeId),
-    /// Repeat the call of an earlier intent.
-    Repeat(ResolvedProperties),
 }
 
 impl Activity {

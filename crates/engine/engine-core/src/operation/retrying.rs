@@ -175,7 +175,7 @@ impl Operation {
             (_, Some(intent)) if step.action == Action::Resolve => {
                 let fills =
                     unknown_outcome::refill(&self.progress, key.step, &intent.sent).unwrap_or_default();
-                Some(PendingCall::Repeat(ResolvedProperties {
+                Some(PendingCall::Send(ResolvedProperties {
                     sent: intent.sent.clone(),
                     fills,
                     ..ResolvedProperties::default()
