@@ -1,7 +1,7 @@
 //! Steers the lookups of one forma among several, and records what they depend on.
 
 use formwork_api::LookupRequest;
-use formwork_core_model::{Expr, ExprLeaf, Json, Part, ProjectId, Ref, RefTarget};
+use formwork_core_model::{Json, ProjectId, RefTarget, references_in};
 use formwork_forma::{Awaited, Lookup, LookupKind, wire};
 use parking_lot::{Mutex, MutexGuard};
 use std::collections::{BTreeMap, BTreeSet};
@@ -117,11 +117,11 @@ impl Gate {
         };
         for value in values {
             let Ok(value) = wire::read_value(value, &ProjectId::from("")) else { continue };
-            for_each_reference(&value, &mut |reference| {
+            for reference in references_in(&value) {
                 if let RefTarget::Resource { stack: Some(stack), label, .. } = &reference.to {
                     trace.resources.insert((stack.name.to_string(), label.to_string()));
                 }
-            });
+            }
         }
     }
 
@@ -151,20 +151,4 @@ fn planned_answer(question: &LookupRequest, planned: &Json) -> Lookup {
     };
     lookup.values = lookup.wanted_of(planned);
     lookup
-}
-
-/// Visits each reference in a value.
-pub(crate) fn for_each_reference(value: &Expr, visit: &mut dyn FnMut(&Ref)) {
-    value.for_each_leaf(&mut |_, leaf| match leaf {
-        ExprLeaf::Ref(reference) => visit(reference),
-        ExprLeaf::Template(parts) | ExprLeaf::Formula(_, parts) => {
-            for part in parts {
-                if let Part::Ref(reference) = part {
-                    visit(reference);
-                }
-            }
-        }
-        ExprLeaf::Once(inner) => for_each_reference(inner, &mut *visit),
-        ExprLeaf::Secret(_) | ExprLeaf::KeepPrevious => {}
-    });
 }

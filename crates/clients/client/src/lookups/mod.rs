@@ -8,7 +8,7 @@ mod reader;
 mod states;
 mod targets;
 
-pub(crate) use gate::{Gate, LookupTrace, StackSource, Stop, UnknownOutputs, for_each_reference};
+pub(crate) use gate::{Gate, LookupTrace, StackSource, Stop, UnknownOutputs};
 pub(crate) use reader::{LookupReader, diagnostic};
 pub(crate) use targets::InformedSources;
 

@@ -2,7 +2,6 @@
 
 use crate::planning::forced::{by_names, declaration};
 use crate::planning::{FormaPlanInput, FormaPlanner};
-use crate::records::values::live_properties;
 use formwork_core_model::{
     Amend, Amendment, Desired, Diagnostic, ErrorCode, Expr, Json, Observation, Path, Segment, Stored, amend,
     mask,
@@ -72,7 +71,8 @@ fn keep_omitted(
     let object = missing.row.current.as_ref()?;
     let resource = declaration(desired, &key_of(missing.step))?;
     let mut members: IndexMap<_, _> = resource.properties.members()?.into_iter().collect();
-    let live = live_properties(seen).map(|properties| observed_as_declared(object, properties));
+    let live =
+        seen.and_then(Observation::properties).map(|properties| observed_as_declared(object, properties));
     let mut kept = Vec::new();
     for edit in &missing.edits {
         let path = Path::of([&edit.name]);

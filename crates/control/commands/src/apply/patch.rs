@@ -6,7 +6,6 @@ use super::patch_references::{Referents, is_required, lost_references, restore_r
 use super::phases::ApplyPlanner;
 use crate::planning::FormaPlanInput;
 use crate::records::from_rows::{Rows, expression, lifecycle_of, properties_of};
-use crate::records::values::live_properties;
 use formwork_core_model::{
     Catalog as _, Diagnostic, ErrorCode, Expr, FieldHint, Json, Metadata, NestedHints, Observation,
     Ownership, Path, RefTarget, ResourceDesired, Row, Schema, Segment, Stored, UpdateMethod,
@@ -145,7 +144,7 @@ impl ApplyPlanner {
         let (Some(rules), Some(object)) = (self.services.catalog.get(&patch.type_name), &row.current) else {
             return;
         };
-        let live = live_properties(seen);
+        let live = seen.and_then(Observation::properties);
         patch.properties = without_defaults(rules.schema(), &patch.properties, paths, &object.sent, live);
     }
 
@@ -166,7 +165,7 @@ impl ApplyPlanner {
         };
         Annotations::of_row(row).patch(patch);
         let mut members: IndexMap<_, _> = named.into_iter().collect();
-        let declarable = live_properties(seen).map(|properties| match &row.current {
+        let declarable = seen.and_then(Observation::properties).map(|properties| match &row.current {
             Some(object) if rules.abilities().plans => {
                 formwork_planner::observed_as_declared(object, properties)
             }

@@ -4,9 +4,9 @@
 
 use crate::planning::forced::{by_names, declaration};
 use crate::planning::{FormaPlanInput, FormaPlanner};
-use crate::records::values::{known_changes, live_properties};
 use formwork_core_model::{
-    Action, Desired, Diagnostic, ErrorCode, Expr, Json, Patch, Path, Plan, PluginHints, Row, Step, with_value,
+    Action, Desired, Diagnostic, ErrorCode, Expr, Json, Observation, Patch, Path, Plan, PluginHints, Row,
+    Step, with_value,
 };
 use formwork_deploy::authorise::AuthorisedCaller;
 use formwork_deploy::observe::drift::patches::patches_of;
@@ -52,7 +52,8 @@ pub(super) async fn end_forced_drift(
                 changes.retain(|change| !spellings.contains(&change.path));
             }
         }
-        let added = live_properties(input.observed.get(&row.id)).map_or_default(added_values);
+        let added =
+            input.observed.get(&row.id).and_then(Observation::properties).map_or_default(added_values);
         for change in changes {
             let Some(resource) = declaration(&mut input.desired, key) else { continue };
             let is_declared = change.value_in(&resource.properties).is_some();
@@ -163,7 +164,7 @@ fn updates(steps: &[&Step], path: &Path) -> bool {
 
 /// The paths that some steps are known to change.
 fn changed_paths<'s>(steps: &'s [&Step]) -> impl Iterator<Item = &'s Path> {
-    steps.iter().flat_map(|step| known_changes(step)).map(|change| &change.path)
+    steps.iter().flat_map(|step| step.patch_operations()).map(|change| &change.path)
 }
 
 /// The row of a resource's steps, if they keep its object.

@@ -11,7 +11,6 @@ use formwork_core_model::{
     Planned, PlannedLeaf, Ref, RefTarget, ResourceKind, Row, RowId, RowRef, Secret, Step, Stored, Tree, mask,
     report,
 };
-use formwork_deploy::authorise::each_ref;
 use formwork_deploy::pipeline::Pipeline;
 use formwork_deploy::prepare::PreparedPlan;
 use formwork_deploy::shared::secrets::attributes::{mask_checksums, with_omitted_secrets};
@@ -265,9 +264,8 @@ impl Positions {
             if let ExprLeaf::Once(inner) = leaf {
                 return Ok(Some(self.expression(stack, inner)));
             }
-            let mut operands = Vec::new();
-            each_ref(leaf, &mut |reference| operands.extend(self.operand(stack, reference)));
-            Ok(Some(Tree::Leaf(Operands(operands))))
+            let operands = leaf.references().into_iter().flat_map(|reference| self.operand(stack, reference));
+            Ok(Some(Tree::Leaf(Operands(operands.collect()))))
         });
         expression.unwrap_or_default()
     }

@@ -22,7 +22,6 @@ use crate::records::stacks::upstreams::order_as_applied;
 use crate::records::stacks::{
     NamedStack, RecordChanges, StackRecord, all_stacks, known_stack, stack_labels, stack_rows,
 };
-use crate::records::values::references;
 use crate::start::{AppliedForma, show_or_start};
 use async_trait::async_trait;
 use dropped::AppliedRows;
@@ -30,7 +29,7 @@ use formwork_access::actors::EXPIRER;
 use formwork_access::projects::check_project_known;
 use formwork_core_model::{
     Diagnostic, ErrorCode, Json, Label, Mode, OperationKind, Path, ProjectId, Row, RowId, SecretSlots,
-    StackId, TARGET_STACK, TypeName, is_target_stack,
+    StackId, TARGET_STACK, TypeName, is_target_stack, references_in,
 };
 use formwork_deploy::assess::assessment::{Assessment, RefusalKind};
 use formwork_deploy::assess::guards::modules::check_declared_protection;
@@ -151,7 +150,7 @@ impl DestroySelector {
                 let parts = forma.parts.iter().filter(|part| part.is_unevaluated);
                 let is_deleted = |target: &&formwork_forma_model::Target| {
                     forma.is_declared_without_resources(&target.label)
-                        || !references(&target.config).is_empty()
+                        || references_in(&target.config).next().is_some()
                 };
                 Ok(RowFilter::Declared {
                     resources: resources

@@ -10,13 +10,12 @@ use crate::records::from_rows::{Rows, by_id, lifecycle_of, properties_of};
 use crate::records::stacks::outputs::{load_referred, row_of};
 use crate::records::stacks::secret_outputs::{is_sealed, open_declaration};
 use crate::records::stacks::{NamedStack, known_stack, name_of_stack};
-use crate::records::values::references;
 use declarations::ReferenceResolver;
 use formwork_access::authorise;
 use formwork_core_model::target::TargetView;
 use formwork_core_model::{
     Catalog as _, Certainty, ErrorCode, Expr, Object, ProjectId, Ref, RefTarget, Row, RowId, Secret,
-    SecretSlots, StoredLeaf, TypeName, Visibility, is_target_stack, target_stack,
+    SecretSlots, StoredLeaf, TypeName, Visibility, is_target_stack, references_in, target_stack,
 };
 use formwork_deploy::authorise::{AuthorisedCaller, Effect, Effects, Purpose};
 use formwork_engine::OpenedRow;
@@ -249,12 +248,12 @@ impl State {
         value: &Expr,
         resolver: &mut ReferenceResolver,
     ) -> Result<(), ControlError> {
-        for reference in references(value) {
+        for reference in references_in(value) {
             let RefTarget::Resource { stack: Some(stack), .. } = &reference.to else { continue };
-            let Some(row) = row_of(&resolver.stacks, &reference) else { continue };
+            let Some(row) = row_of(&resolver.stacks, reference) else { continue };
             let is_exported =
                 row.stack == stack_id(project, &resolver.label) && self.may_keep_private(&row.type_name);
-            let is_public = reference.visibility == Visibility::Clear && shown_by(row, &reference).is_some();
+            let is_public = reference.visibility == Visibility::Clear && shown_by(row, reference).is_some();
             let effect = secret_of(&stack.name, reference.to_string());
             if is_exported
                 || is_public
@@ -265,7 +264,7 @@ impl State {
             }
             caller.authorise(effect.into()).await?;
             caller.audit_secrets().await?;
-            match self.pipeline.observer.reveal(caller, project, row, &reference).await {
+            match self.pipeline.observer.reveal(caller, project, row, reference).await {
                 Ok(secret) => _ = resolver.revealed.insert(reference.clone(), secret),
                 Err(error) => resolver.failures.push(error.message),
             }
@@ -280,13 +279,9 @@ fn secret_of(stack: &str, reference: String) -> Effect {
 }
 
 /// The secrets that a row's objects were sent and of which the row stores only a reference or a digest.
-fn secret_leaves(row: &Row) -> Vec<StoredLeaf> {
-    let mut leaves = Vec::new();
-    for object in row.current.iter().chain(&row.deposed) {
-        object.sent.for_each_leaf(&mut |_, leaf| leaves.push(leaf.clone()));
-    }
-    leaves.retain(|leaf| matches!(leaf, StoredLeaf::Held { .. } | StoredLeaf::Digest(_)));
-    leaves
+fn secret_leaves(row: &Row) -> impl Iterator<Item = &StoredLeaf> {
+    let leaves = row.current.iter().chain(&row.deposed).flat_map(|object| object.sent.leaves());
+    leaves.filter(|leaf| matches!(leaf, StoredLeaf::Held { .. } | StoredLeaf::Digest(_)))
 }
 
 /// The rows that a row's secrets may have come from.
@@ -294,7 +289,7 @@ fn secret_sources(row: &Row) -> BTreeSet<RowId> {
     let mut sources = BTreeSet::new();
     for leaf in secret_leaves(row) {
         match leaf {
-            StoredLeaf::Held { row: source, .. } => _ = sources.insert(source),
+            StoredLeaf::Held { row: source, .. } => _ = sources.insert(source.clone()),
             // The references in a secret text are not stored.
             _ => sources.extend(row.references.iter().cloned()),
         }
@@ -304,7 +299,7 @@ fn secret_sources(row: &Row) -> BTreeSet<RowId> {
 
 /// Whether a row may hold a secret of `source`. A public value that went into a secret property does not count.
 fn holds_secret_of(row: &Row, source: &Row) -> bool {
-    secret_leaves(row).iter().any(|leaf| match leaf {
+    secret_leaves(row).any(|leaf| match leaf {
         StoredLeaf::Held { row: id, reference, .. } => {
             *id == source.id && shown_by(source, reference).is_none()
         }

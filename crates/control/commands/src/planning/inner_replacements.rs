@@ -4,8 +4,9 @@
 
 use super::FormaPlanInput;
 use crate::records::from_rows::{Rows, expression, names, properties_of};
-use crate::records::values::{live_properties, references};
-use formwork_core_model::{Plan, ProjectId, Ref, Row, RowId, StackId, Step, Stored};
+use formwork_core_model::{
+    Observation, Plan, ProjectId, Ref, Row, RowId, StackId, Step, Stored, references_in,
+};
 use formwork_planner::{refers_to_replaced, replaced_in_group};
 use formwork_services::error::ControlError;
 use formwork_services::services::Services;
@@ -32,7 +33,8 @@ impl<'a> InnerReplacements<'a> {
                 && let Some(row) = input.rows.iter().find(|row| Some(&row.id) == step.row.existing())
                 && let Some(object) = &row.current
             {
-                let live = live_properties(input.observed.get(&row.id)).unwrap_or(&object.echo);
+                let live =
+                    input.observed.get(&row.id).and_then(Observation::properties).unwrap_or(&object.echo);
                 updates.push(GroupUpdate { step, row, live });
             }
         }
@@ -64,7 +66,7 @@ impl<'a> InnerReplacements<'a> {
             let is_affected = |reference: &Ref| {
                 names(reference, update.row) && refers_to_replaced(update.step, update.live, reference)
             };
-            if references(&declared).iter().any(is_affected) {
+            if references_in(&declared).any(is_affected) {
                 return Ok(Some(update.step));
             }
         }

@@ -41,9 +41,8 @@ use cascade::Cascade;
 use common::request_from_rows;
 use formwork_core_model::{
     Desired, Observation, OperationKind, Ref, RefTarget, Row, RowId, StackId, StackKey, TARGET_STACK,
-    target_stack,
+    references_in, target_stack,
 };
-use formwork_deploy::authorise::each_ref;
 use formwork_deploy::consult::ProviderPlanCache;
 use formwork_deploy::locate::relocations::Relocations;
 use formwork_deploy::pipeline::Pipeline;
@@ -145,7 +144,7 @@ pub fn referred(desired: &Desired) -> KnownStacks {
         }
     };
     for resource in desired.stacks.iter().flat_map(|stack| &stack.resources) {
-        resource.properties.for_each_leaf(&mut |_, leaf| each_ref(leaf, &mut |reference| add(&reference.to)));
+        references_in(&resource.properties).for_each(|reference| add(&reference.to));
         resource.dependencies().for_each(|(on, _)| add(&on));
     }
     known

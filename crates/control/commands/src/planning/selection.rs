@@ -3,10 +3,9 @@
 use super::object_requests;
 use super::only::OnlySelection;
 use crate::records::address::{Address, find};
-use crate::records::values::references;
 use formwork_core_model::{
     Desired, Diagnostic, ErrorCode, Expr, ExprLeaf, Label, Mode, Path, ProjectId, Ref, RefTarget, StackId,
-    TypeName,
+    TypeName, references_in,
 };
 use formwork_deploy::shared::request::decisions::Decisions;
 use formwork_forma_model::{Forma, Resource, Selection, stack_id};
@@ -53,7 +52,7 @@ pub(crate) fn forced_by_name(forma: &Forma) -> Vec<usize> {
 
 /// Visits the stack, type and label of each resource that a value refers to.
 pub(crate) fn referred_by(value: &Expr, visit: &mut dyn FnMut(&str, &TypeName, &Label)) {
-    for reference in references(value) {
+    for reference in references_in(value) {
         if let RefTarget::Resource { stack: Some(stack), type_name: Some(type_name), label } = &reference.to {
             visit(&stack.name, type_name, label);
         }

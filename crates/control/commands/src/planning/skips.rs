@@ -7,10 +7,9 @@ use super::selection::partial_plan;
 use super::{FormaPlanInput, FormaPlanner};
 use crate::planning::common::keyed_resources;
 use crate::records::address::{Address, find, is_named};
-use crate::records::values::live_properties;
 use formwork_core_model::group::is_root;
 use formwork_core_model::{
-    Desired, Diagnostic, ErrorCode, Path, ResourceDesired, Row, RowId, Stored, is_target_stack,
+    Desired, Diagnostic, ErrorCode, Observation, Path, ResourceDesired, Row, RowId, Stored, is_target_stack,
 };
 use formwork_deploy::assess::overwrite::lost::awaiting_repair;
 use formwork_deploy::authorise::AuthorisedCaller;
@@ -178,7 +177,7 @@ impl FormaPlanner {
         let differences = found.values().collect();
         let own = awaiting_repair(&self.services, project, &rows, differences).await?;
         for (row, drift) in found.into_iter().filter(|(row, _)| !own.contains(row)) {
-            let live = live_properties(input.observed.get(&row)).or(remains.get(&row));
+            let live = input.observed.get(&row).and_then(Observation::properties).or(remains.get(&row));
             let (Some(message), Some(path)) = (drift_message(&drift, live), paths.remove(&row)) else {
                 continue;
             };

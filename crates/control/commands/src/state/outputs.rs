@@ -6,11 +6,11 @@ use crate::records::stacks::outputs::{
 };
 use crate::records::stacks::secret_outputs::{is_sealed, open_declaration};
 use crate::records::stacks::{known_stack, may_any, visible_stacks};
-use crate::records::values::references;
 use formwork_access::authorise;
 use formwork_access::stacks::{APPLY, LIST, READ_SECRETS, stack_request};
 use formwork_core_model::{
     ErrorCode, Expr, ExprLeaf, Json, Operand, Part, ProjectId, Ref, RefTarget, Secret, Visibility,
+    references_in,
 };
 use formwork_deploy::authorise::{Effect, Effects, Purpose};
 use formwork_forma_model::wire;
@@ -112,10 +112,10 @@ impl State {
             // Find the references to secrets, each of which needs a permission. The `hidden` ones must be fetched.
             let mut hidden = Vec::new();
             let mut effects = Effects::default();
-            for reference in references(&declared) {
+            for reference in references_in(&declared) {
                 let RefTarget::Resource { stack: Some(source), .. } = &reference.to else { continue };
                 load_stack(&*self.services.reader, project, &source.name, &mut rows).await?;
-                let is_hidden = shown(&rows, &reference) == Operand::Pending;
+                let is_hidden = shown(&rows, reference) == Operand::Pending;
                 if is_hidden || reference.visibility == Visibility::Opaque {
                     effects.add(Effect::Secret {
                         stack: source.name.to_string(),

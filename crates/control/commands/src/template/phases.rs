@@ -12,9 +12,9 @@ use crate::planning::options::{Dependents, PlanOptions};
 use crate::records::formations::FormationRecord;
 use crate::records::formations::notes::notes;
 use crate::records::former_addresses::FormerRows;
-use crate::records::values::references;
 use formwork_core_model::{
     Desired, Diagnostic, Json, OperationKind, RefTarget, ResourceDesired, Row, Severity, StackKey,
+    references_in,
 };
 use formwork_deploy::consult::ProviderPlanCache;
 use formwork_deploy::prepare::PreparedPlan;
@@ -311,9 +311,9 @@ impl Formations {
         for (_, value) in
             outputs.filter(|(name, _)| template["outputs"][&***name] != stored["outputs"][&***name])
         {
-            for reference in references(value) {
-                if let RefTarget::Resource { label, .. } = reference.to {
-                    deferred.forced.insert((record.id.clone(), label));
+            for reference in references_in(value) {
+                if let RefTarget::Resource { label, .. } = &reference.to {
+                    deferred.forced.insert((record.id.clone(), label.clone()));
                 }
             }
         }

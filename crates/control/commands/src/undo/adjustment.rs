@@ -6,10 +6,9 @@
 
 use super::change::{Change, Changes};
 use crate::planning::common::keyed_resources;
-use crate::records::values::references;
 use formwork_core_model::{
     Action, Cause, Condition, Desired, Expr, Guard, Lifecycle, Object, Patch, Path, Plan, RecordedValues,
-    RefTarget, ResourceDesired, RowId, Step, StepId, Stored, StoredLeaf, Subject, with_value,
+    RefTarget, ResourceDesired, RowId, Step, StepId, Stored, StoredLeaf, Subject, references_in, with_value,
 };
 use formwork_deploy::shared::steps::key_of;
 use std::collections::BTreeMap;
@@ -52,8 +51,8 @@ impl Adjustment {
         let Ok(value) = value.map_or(Ok(None), |value| value.try_map(&mut declare)) else { return false };
         // The resource still depends on those that it no longer takes a value from.
         let mut lifecycle = resource.metadata.lifecycle().clone();
-        let replaced = references(&resource.properties.at(path).unwrap_or_default());
-        lifecycle.depends_on.extend(replaced.into_iter().map(|reference| reference.to));
+        let replaced = resource.properties.at(path).unwrap_or_default();
+        lifecycle.depends_on.extend(references_in(&replaced).map(|reference| reference.to.clone()));
         resource.metadata = resource.metadata.with_lifecycle(lifecycle);
         resource.properties = with_value(&resource.properties, path, value);
         self.recorded.sent.push((path.clone(), self.earlier.sent.at(path)));

@@ -1,7 +1,6 @@
 //! Keeps all that the resources which stay may need: the objects that they use, and the other users of their secrets.
 
 use super::change::{Change, Changes, Reason, StayCause, UndoAction, sends};
-use crate::records::values::has_leaf;
 use formwork_core_model::generator::is_generator;
 use formwork_core_model::restore::Reinstatement;
 use formwork_core_model::{Action, Object, Path, RefTarget, Row, RowId, Step, Stored, StoredLeaf};
@@ -152,7 +151,7 @@ fn is_named_by(used: &Change, user: &Change) -> bool {
 
 /// Whether some properties have a value of a resource, other than a secret.
 fn has_value_of(properties: &Stored, row: &Row) -> bool {
-    has_leaf(properties, |leaf| {
+    properties.leaves().any(|leaf| {
         let StoredLeaf::Resolved { reference, .. } = leaf else { return false };
         matches!(&reference.to, RefTarget::Resource { label, .. } if *label == row.label)
     })
@@ -181,19 +180,14 @@ fn loses_shared_secret(changes: &Changes, user: &Change, other: &Change) -> bool
 /// Whether a row has a secret of `source` as a whole value, or refers to `source` and has a secret text.
 fn may_take_secret(row: &Row, source: &RowId) -> bool {
     let Some(properties) = sent(row) else { return false };
-    let has_text = has_leaf(properties, |leaf| matches!(leaf, StoredLeaf::Digest(_)));
+    let has_text = properties.leaves().any(|leaf| matches!(leaf, StoredLeaf::Digest(_)));
     has_text && row.references.contains(source) || held_sources(row).contains(source)
 }
 
 /// The resources whose secrets a row has as whole values.
 fn held_sources(row: &Row) -> Vec<RowId> {
-    let mut sources = Vec::new();
-    if let Some(properties) = sent(row) {
-        properties.for_each_leaf(&mut |_, leaf| {
-            if let StoredLeaf::Held { row: source, .. } = leaf {
-                sources.push(source.clone());
-            }
-        });
-    }
-    sources
+    let leaves = sent(row).into_iter().flat_map(Stored::leaves);
+    leaves
+        .filter_map(|leaf| if let StoredLeaf::Held { row, .. } = leaf { Some(row.clone()) } else { None })
+        .collect()
 }

@@ -6,11 +6,10 @@ use crate::planning::FormaPlanInput;
 use crate::planning::common::key_of_resource;
 use crate::planning::generators::referent;
 use crate::records::from_rows::by_id;
-use crate::records::values::references;
 use formwork_core_model::generator::is_generator;
 use formwork_core_model::{
-    Action, Expr, Json, Label, Path, Plan, Planned, Ref, ResourceDesired, Row, Step, Stored, mask, same,
-    secret_paths_of,
+    Action, Json, Label, Path, Plan, Planned, Ref, ResourceDesired, Row, Step, Stored, mask, references_in,
+    same, secret_paths_of,
 };
 use formwork_deploy::shared::steps::{ResourceKey, key_of};
 use formwork_engine_core::names;
@@ -32,7 +31,7 @@ impl Undoer<'_> {
         adjustments: &mut Adjustments,
     ) -> ChangedReferences {
         let resources = input.desired.stacks.iter().flat_map(|stack| &stack.resources);
-        if resources.into_iter().all(|resource| references(&resource.properties).is_empty()) {
+        if resources.into_iter().all(|resource| references_in(&resource.properties).next().is_none()) {
             return ChangedReferences::default();
         }
         let declared = input.desired.clone();
@@ -131,7 +130,7 @@ fn has_changed(earlier: &Stored, present: &Json) -> bool {
 fn references_of(resource: &ResourceDesired) -> Vec<(Path, Vec<Ref>)> {
     let mut found = Vec::new();
     resource.properties.for_each_leaf(&mut |path, leaf| {
-        let referred = references(&Expr::Leaf(leaf.clone()));
+        let referred: Vec<_> = leaf.references().into_iter().cloned().collect();
         if !referred.is_empty() {
             found.push((path.clone(), referred));
         }

@@ -6,11 +6,10 @@ use super::adjustment::{Adjustment, Adjustments, source_row};
 use super::change::{Change, Changes};
 use super::drift::drifted_values;
 use crate::planning::FormaPlanInput;
-use crate::records::values::{known_changes, references};
 use formwork_core_model::generator::is_generator;
 use formwork_core_model::{
     Action, Catalog as _, Lifecycle, Object, Observation, Path, ResourceDesired, Step, Stored, TypeName,
-    TypeRules, same, with_value,
+    TypeRules, references_in, same, with_value,
 };
 use formwork_deploy::shared::omitted::begins_at;
 use formwork_services::types::catalog::TypeCatalog;
@@ -178,7 +177,7 @@ impl<'a> EarlierValues<'a> {
     }
 
     fn is_patched(&self, path: &Path) -> bool {
-        self.update.into_iter().flat_map(known_changes).any(|change| path.contains(&change.path))
+        self.update.into_iter().flat_map(Step::patch_operations).any(|change| path.contains(&change.path))
     }
 
     /// The properties whose declarations the apply has recorded without a write, since the object had those values already.
@@ -230,7 +229,8 @@ impl<'a> EarlierValues<'a> {
         let mut kept = Vec::new();
         for (path, value) in drifted_values(&*self.rules, written.unwrap_or(&found), now) {
             // A value from a reference may have changed with its source, as in a rename.
-            let is_reference = !references(&resource.properties.at(&path).unwrap_or_default()).is_empty();
+            let is_reference =
+                references_in(&resource.properties.at(&path).unwrap_or_default()).next().is_some();
             let may_be_own =
                 change.applied.has_failed && (adjustment.overlaps(&path) || self.is_attempted(&path));
             if !is_reference && !may_be_own && adjustment.set_as_drift(resource, &path, value.as_ref()) {

@@ -3,7 +3,7 @@
 use super::address::Connection;
 use super::owning_credential::TargetOwner;
 use formwork_core_model::{
-    Expr, ExprLeaf, Plan, Ref, RefTarget, Row, StackId, StoredLeaf, TARGET_STACK, references_in,
+    Expr, Plan, Ref, RefTarget, Row, StackId, StoredLeaf, TARGET_STACK, references_in,
 };
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -176,9 +176,4 @@ impl From<Effect> for Effects {
     fn from(effect: Effect) -> Self {
         Self(BTreeSet::from([effect]))
     }
-}
-
-/// Visits the references of a declared leaf.
-pub fn each_ref(leaf: &ExprLeaf, visit: &mut dyn FnMut(&Ref)) {
-    leaf.references().into_iter().for_each(visit);
 }

@@ -21,7 +21,7 @@ mod targets;
 mod visibility;
 
 pub use guests::forgotten_guest;
-pub use list::{Effect, Effects, each_ref};
+pub use list::{Effect, Effects};
 pub use owning_credential::TargetOwner;
 pub use reach::{forgotten_reach, stored_reach};
 pub use rules::Purpose;

@@ -15,9 +15,9 @@ use crate::forma::Evaluated;
 use crate::forma::shared_variables::SharedVariables;
 use crate::forma::unchecked::unchecked_warning;
 use crate::locked_providers::versions_near;
-use crate::lookups::{LookupTrace, Lookups, StackSource, for_each_reference};
+use crate::lookups::{LookupTrace, Lookups, StackSource};
 use formwork_api::StackOutputs;
-use formwork_core_model::{Diagnostics, ProjectId, RefTarget, SourceMap};
+use formwork_core_model::{Diagnostics, ProjectId, RefTarget, SourceMap, references_in};
 use formwork_forma::{Awaited, Forma, LookupKind, MergeError, Waiting, wire};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -278,14 +278,14 @@ impl<'a> Assembly<'a> {
         let declared = listed.after.iter().flat_map(|other| self.graph.stacks(*other));
         let mut after: Vec<Arc<str>> = declared.map(Arc::from).collect();
         for output in forma.all_outputs() {
-            for_each_reference(output.value, &mut |reference| {
+            for reference in references_in(output.value) {
                 if let RefTarget::Resource { stack: Some(stack), .. } = &reference.to
                     && self.graph.stacks(at).all(|own| *own != *stack.name)
                     && after.iter().all(|known| **known != *stack.name)
                 {
                     after.push(Arc::from(&*stack.name));
                 }
-            });
+            }
         }
         (listed.source.clone(), forma, after)
     }

@@ -1,7 +1,7 @@
 //! The dependencies between formae: the names that each declares and needs. A forma is identified by its position.
 
-use crate::lookups::{LookupTrace, for_each_reference};
-use formwork_core_model::RefTarget;
+use crate::lookups::LookupTrace;
+use formwork_core_model::{RefTarget, references_in};
 use formwork_forma::Forma;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -66,7 +66,7 @@ impl Name {
         let properties = forma.resources.iter().map(|resource| &resource.properties);
         let configs = forma.targets.iter().map(|target| &target.config);
         for value in properties.chain(configs).chain(forma.all_outputs().map(|output| output.value)) {
-            for_each_reference(value, &mut |reference| add(&reference.to));
+            references_in(value).for_each(|reference| add(&reference.to));
         }
         names.extend(forma.known_stacks.iter().map(|known| Self::Stack(known.label.to_string())));
         names.extend(forma.known_targets.iter().map(|known| Self::Target(known.label.to_string())));

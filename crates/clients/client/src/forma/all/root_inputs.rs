@@ -1,8 +1,7 @@
 //! The values that roots take from other stacks by reference. Terraform cannot plan a root while one of them is unknown.
 
-use crate::lookups::for_each_reference;
 use formwork_core_model::group::{CallView, is_module_call};
-use formwork_core_model::{Expr, ExprLeaf, Ref, RefTarget};
+use formwork_core_model::{Expr, ExprLeaf, Ref, RefTarget, references_in};
 use formwork_forma::Forma;
 
 /// A reference in a root's properties to a resource of another stack.
@@ -18,11 +17,11 @@ impl RootInput {
         let mut found = Vec::new();
         for call in forma.resources.iter().filter(|resource| is_module_call(&resource.type_name)) {
             if CallView::new(&call.properties).is_root() {
-                for_each_reference(&call.properties, &mut |reference| {
+                for reference in references_in(&call.properties) {
                     if let RefTarget::Resource { stack: Some(key), .. } = &reference.to {
                         found.push(Self { stack: key.name.to_string(), reference: reference.clone() });
                     }
-                });
+                }
             }
         }
         found

@@ -2,10 +2,9 @@
 
 use super::{locate, referent};
 use crate::planning::common::keyed_resources;
-use crate::records::values::references;
 use formwork_core_model::generator::draws_again;
 use formwork_core_model::{
-    Action, Desired, Diagnostic, ErrorCode, Expr, ExprLeaf, Lifecycle, Path, Plan, ResourceDesired, Stored,
+    Action, Desired, Diagnostic, ErrorCode, ExprLeaf, Lifecycle, Path, Plan, ResourceDesired, Stored,
 };
 use formwork_deploy::shared::steps::key_of;
 use formwork_planner::IgnoredChanges;
@@ -46,7 +45,7 @@ pub(super) fn keeper_warnings(desired: &Desired, plan: &Plan) -> Vec<Diagnostic>
         }
         let kept = kept_paths(resource);
         resource.properties.for_each_leaf(&mut |path, leaf| {
-            let bound = references(&Expr::Leaf(leaf.clone()));
+            let bound = leaf.references();
             let mut sources = bound.iter().filter_map(|reference| referent(&key.0, reference));
             let Some((_, _, generator)) = sources.find(|source| drawing.contains(source)) else { return };
             if kept.iter().any(|kept| kept.contains(path)) {

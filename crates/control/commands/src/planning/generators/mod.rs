@@ -24,12 +24,11 @@ pub(crate) use secret_consumers::new_secret_consumers;
 pub(crate) use secret_only_stores::{is_inner_secret_only, is_secret_only};
 
 use super::{FormaPlanInput, FormaPlanner};
-use crate::records::values::live_properties;
 use due::{PendingRotation, PendingWork};
 use formwork_core_model::generator::{self, GENERATION, ROTATION, is_generator};
 use formwork_core_model::{
-    Certainty, Desired, Expr, Json, Path, Ref, RefTarget, ResourceDesired, Row, RowId, SecretSlots,
-    SourceRange, StackId, Stored, TypeName,
+    Certainty, Desired, Expr, Json, Observation, Path, Ref, RefTarget, ResourceDesired, Row, RowId,
+    SecretSlots, SourceRange, StackId, Stored, TypeName,
 };
 use formwork_deploy::shared::steps::ResourceKey;
 use formwork_forma_model::stack_id;
@@ -141,7 +140,7 @@ fn set_generations(input: &mut FormaPlanInput, matched: &[Option<usize>]) {
         }
         let stored = generator::generation(&object.sent).unwrap_or_default();
         let attempted = row.intent.as_ref().and_then(|intent| generator::generation(&intent.sent));
-        let seen = live_properties(observed.get(&row.id)).and_then(generator::generation);
+        let seen = observed.get(&row.id).and_then(Observation::properties).and_then(generator::generation);
         // An interrupted draw may have got further than the state says, and its generation must not be reused.
         let latest = stored.max(attempted.unwrap_or_default()).max(seen.unwrap_or_default());
         let reason = if let Some(reason) = rotations.draws.get(&row.id) {

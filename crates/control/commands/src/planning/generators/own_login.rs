@@ -7,8 +7,9 @@ use super::rotating::{Rotating, drawn, generator_of, scheduled};
 use crate::planning::FormaPlanInput;
 use crate::planning::common::keyed_resources;
 use crate::records::from_rows::expression;
-use crate::records::values::references;
-use formwork_core_model::{Diagnostic, Diagnostics, ErrorCode, Expr, Label, Plan, StackId, is_target_stack};
+use formwork_core_model::{
+    Diagnostic, Diagnostics, ErrorCode, Expr, Label, Plan, StackId, is_target_stack, references_in,
+};
 use formwork_forma_model::extract::from_stored;
 use formwork_services::error::ControlError;
 use std::collections::BTreeMap;
@@ -58,10 +59,7 @@ pub(super) fn check_no_lockout(input: &FormaPlanInput, plan: &Plan) -> Result<()
 /// The generators whose values each target has: by its declaration, or else by its row.
 fn logins<'a>(input: &'a FormaPlanInput, rotating: &Rotating) -> BTreeMap<&'a str, Vec<Label>> {
     let generators = |stack: &StackId, properties: &Expr| -> Vec<Label> {
-        references(properties)
-            .iter()
-            .filter_map(|reference| generator_of(rotating, stack, reference))
-            .collect()
+        references_in(properties).filter_map(|reference| generator_of(rotating, stack, reference)).collect()
     };
     let mut logins = BTreeMap::new();
     for row in input.rows.iter().filter(|row| is_target_stack(&row.stack)) {

@@ -7,7 +7,6 @@ use super::secret_only_stores::publishes;
 use super::untracked::untracked_rows;
 use crate::planning::{FormaPlanInput, FormaPlanner};
 use crate::records::stacks::visible_name;
-use crate::records::values::has_leaf;
 use formwork_core_model::{
     Action, Catalog as _, Diagnostic, Diagnostics, ErrorCode, Json, Label, Path, Plan, ProjectId,
     ResourceKind, Row, RowId, RowRef, Secret, Step, StoredLeaf,
@@ -202,7 +201,7 @@ fn steps_of<'p>(plan: &'p Plan, row: &'p Row) -> impl Iterator<Item = &'p Step> 
 /// Whether a row may have a secret of one that it refers to. Of a string that was built from references, it may have only the digest.
 fn may_take(row: &Row, source: &RowId) -> bool {
     let Some(object) = &row.current else { return false };
-    has_leaf(&object.sent, |leaf| {
+    object.sent.leaves().any(|leaf| {
         matches!(leaf, StoredLeaf::Digest(_)) || matches!(leaf, StoredLeaf::Held { row, .. } if row == source)
     })
 }

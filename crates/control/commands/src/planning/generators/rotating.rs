@@ -4,9 +4,8 @@ use super::keepers::kept_paths;
 use super::{key_of_row, referent};
 use crate::planning::FormaPlanInput;
 use crate::planning::common::keyed_resources;
-use crate::records::values::references;
 use formwork_core_model::generator::{draws_again, is_generator, lifetime_millis};
-use formwork_core_model::{Desired, Expr, Label, Path, Plan, Ref, RefPath, StackId};
+use formwork_core_model::{Desired, Label, Path, Plan, Ref, RefPath, StackId};
 use formwork_deploy::shared::steps::{ResourceKey, key_of};
 use std::collections::BTreeMap;
 
@@ -70,7 +69,7 @@ fn follow(desired: &Desired, mut rotating: Rotating) -> Rotating {
     while std::mem::take(&mut has_grown) {
         for (key, resource) in keyed_resources(desired) {
             resource.properties.for_each_leaf(&mut |path, leaf| {
-                let bound = references(&Expr::Leaf(leaf.clone()));
+                let bound = leaf.references();
                 let generator = bound.iter().find_map(|reference| generator_of(&rotating, &key.0, reference));
                 let Some(generator) = generator else { return };
                 if !kept_paths(resource).iter().any(|kept| kept.contains(path)) {

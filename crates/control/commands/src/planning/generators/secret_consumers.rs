@@ -8,7 +8,7 @@ use crate::planning::common::keyed_resources;
 use crate::planning::{FormaPlanInput, FormaPlanner};
 use formwork_core_model::generator::draws_again;
 use formwork_core_model::{Action, Catalog as _, Plan, Planned, ProjectId, Row, RowId, same};
-use formwork_deploy::authorise::{AuthorisedCaller, each_ref};
+use formwork_deploy::authorise::AuthorisedCaller;
 use formwork_deploy::shared::secrets::users::with_users;
 use formwork_deploy::shared::steps::ResourceKey;
 use formwork_planner::{Opinions, plan_with};
@@ -100,10 +100,9 @@ impl FormaPlanner {
             let Some(row) = rows.get(&key) else { continue };
             let (Some(object), Some(after)) = (&row.current, planned.get(&row.id)) else { continue };
             resource.properties.for_each_leaf(&mut |path, leaf| {
-                let mut is_bound = false;
-                each_ref(leaf, &mut |reference| {
-                    is_bound |= referent(&key.0, reference).is_some_and(|source| sources.contains(&source));
-                });
+                let mut referents =
+                    leaf.references().into_iter().filter_map(|reference| referent(&key.0, reference));
+                let is_bound = referents.any(|source| sources.contains(&source));
                 // An unknown value comes from another user, which is behind itself or has changed otherwise.
                 let secret = after.at(path).filter(|value| value.as_plain().is_none());
                 let values = secret.and_then(|secret| secret.comparable()).zip(object.sent.at(path));

@@ -9,12 +9,11 @@ use crate::planning::FormaPlanInput;
 use crate::planning::common::{key_of_resource, keyed_resources};
 use crate::records::from_rows::{Rows, expression, names, point_at, relabel};
 use crate::records::stacks::name_of_stack;
-use crate::records::values::{has_leaf, references};
 use formwork_core_model::generator::is_generator;
 use formwork_core_model::{
     Catalog as _, Desired, ErrorCode, Expr, ExprLeaf, InstanceKey, Json, Mode, Part, Path, ProjectId, Ref,
     RefPath, RefTarget, ResourceDesired, Row, RowId, Secret, SecretSlots, Segment, StackId, StackKey, Stored,
-    StoredLeaf, Tree, Visibility, digest_of,
+    StoredLeaf, Tree, Visibility, digest_of, references_in,
 };
 use formwork_deploy::shared::secrets::is_secret;
 use formwork_deploy::shared::secrets::kept_secrecy::{rewritten, sent, with_secret_text};
@@ -92,7 +91,7 @@ pub(super) fn record(
 pub(super) fn has_secret_text(resource: &ResourceDesired) -> bool {
     let is_secret_text =
         |leaf: &ExprLeaf| matches!(leaf, ExprLeaf::Template(_) | ExprLeaf::Formula(..)) && is_secret(leaf);
-    resource.target.is_some() && has_leaf(&resource.properties, is_secret_text)
+    resource.target.is_some() && resource.properties.leaves().any(is_secret_text)
 }
 
 /// The resources that have a secret string, or whose secrets may be generated values, each with the paths that it declares as expressions.
@@ -127,8 +126,7 @@ impl SecretCarriers {
             });
             open.retain(|(key, properties, has_texts)| {
                 if !has_texts
-                    && !references(properties)
-                        .iter()
+                    && !references_in(properties)
                         .any(|reference| carriers.may_be_generated(&key.0, reference))
                 {
                     return true;
@@ -170,7 +168,7 @@ fn data_source_dependencies(
     }
     for (key, resource) in keyed_resources(desired) {
         if catalog.abilities_of(&resource.type_name).data_source {
-            let mut named = references(&resource.properties);
+            let mut named: Vec<Ref> = references_in(&resource.properties).cloned().collect();
             named.extend(resource.dependencies().map(|(on, _)| Ref::to(on)));
             let named = named.iter().filter_map(|reference| referent(&key.0, reference)).collect();
             all.insert(key, named);
@@ -198,7 +196,8 @@ pub(super) async fn restore_texts(
     for (resource, position) in resources.into_iter().zip(matched) {
         let Some(row) = position.map(|position| &rows[position]) else { continue };
         let Some(object) = &row.current else { continue };
-        if !has_leaf(&resource.properties, is_placeholder) || row.declared_metadata().texts_slot().is_none() {
+        if !resource.properties.leaves().any(is_placeholder) || row.declared_metadata().texts_slot().is_none()
+        {
             continue;
         }
         let texts = present_texts(services, row).await?.unwrap_or_default();

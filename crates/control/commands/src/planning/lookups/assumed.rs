@@ -11,10 +11,11 @@ use crate::planning::common::resource_of_step;
 use crate::planning::losses::{ValueSources, destroying_steps};
 use crate::records::formations::names::active_outputs;
 use crate::records::stacks::StackDoc;
-use crate::records::values::{references, referred_path};
+use crate::records::values::referred_path;
 use async_trait::async_trait;
 use formwork_core_model::{
-    Action, ErrorCode, Json, Plan, ProjectId, Ref, RefTarget, Secret, Segment, Step, sha256_hex,
+    Action, ErrorCode, Json, Plan, ProjectId, Ref, RefTarget, Secret, Segment, Step, references_in,
+    sha256_hex,
 };
 use formwork_deploy::assess::{FrontEndChecks, GuardContext};
 use formwork_deploy::authorise::Purpose;
@@ -280,9 +281,9 @@ fn declared_reads(forma: &Forma, plan: &Plan, steps: &[&Step], take_over: bool) 
     for step in steps {
         if step.is_target() {
             let declared = forma.targets.iter().filter(|target| target.label.as_str() == step.label.as_str());
-            used.extend(declared.flat_map(|target| references(&target.config)));
+            used.extend(declared.flat_map(|target| references_in(&target.config)));
         } else if let Some(resource) = declaration(step) {
-            used.extend(references(&resource.properties));
+            used.extend(references_in(&resource.properties));
         }
     }
     let mut reads = Vec::new();

@@ -2,8 +2,9 @@
 
 use super::{failed, too_early};
 use crate::records::stacks::stack_labels;
-use crate::records::values::references;
-use formwork_core_model::{Action, Expr, Json, Patch, Plan, ProjectId, Ref, RefPath, RefTarget, Step};
+use formwork_core_model::{
+    Action, Expr, Json, Patch, Plan, ProjectId, Ref, RefPath, RefTarget, Step, references_in,
+};
 use formwork_deploy::authorise::{AuthorisedCaller, Effect, Effects};
 use formwork_forma_model::{Forma, Lookup, LookupKind, stack_id, wire};
 use formwork_services::error::ControlError;
@@ -66,13 +67,13 @@ pub(crate) fn check_undisturbed(forma: &Forma, plan: &Plan) -> Result<(), Contro
         return Ok(());
     }
     for lookup in &forma.lookups {
-        for reference in references(&referred(lookup, &plan.project)) {
+        for reference in references_in(&referred(lookup, &plan.project)) {
             let RefTarget::Resource { stack: Some(key), label, .. } = &reference.to else { continue };
             let stack = stack_id(&plan.project, &key.name);
             if plan
                 .steps
                 .iter()
-                .any(|step| step.label == *label && step.stack == stack && changes(step, &reference))
+                .any(|step| step.label == *label && step.stack == stack && changes(step, reference))
             {
                 let why = format!("it depends on `{reference}`, which this plan changes");
                 let hint = format!("apply with `--only {label}` first, and then apply the whole forma");

@@ -7,12 +7,12 @@ use crate::planning::targets::target_replacements;
 use crate::planning::validate::check_valid;
 use crate::planning::{FormaPlanInput, FormaPlanner};
 use crate::records::lookups::was_applied;
-use crate::records::values::{means, references};
+use crate::records::values::means;
 use formwork_core_model::reserved::LOOKUP_STACK;
 use formwork_core_model::target::{CONFIG, PLUGIN_NAMESPACE};
 use formwork_core_model::{
     Catalog as _, Desired, Expr, ExprLeaf, Json, Mode, Path, ProjectId, Ref, RefTarget, Row, Stored,
-    StoredLeaf, Visibility, is_target_stack, target_stack,
+    StoredLeaf, Visibility, is_target_stack, references_in, target_stack,
 };
 use formwork_deploy::authorise::AuthorisedCaller;
 use formwork_deploy::consult::limits::Unapplied;
@@ -82,16 +82,16 @@ impl DataLookups {
         for stack in &desired.stacks {
             let of_target = is_target_stack(&stack.id);
             for resource in &stack.resources {
-                for reference in references(&resource.properties) {
+                for reference in references_in(&resource.properties) {
                     // Other credentials do not change the answer.
                     if !of_target || reference.visibility == Visibility::Clear {
                         decisive.push(wire::write_value(&Expr::Leaf(ExprLeaf::Ref(reference.clone()))));
                     }
-                    all.push(reference);
+                    all.push(reference.clone());
                 }
                 if !of_target {
                     arguments = values::arguments(&resource.properties);
-                    resource.properties.for_each_leaf(&mut |_, leaf| is_masked |= values::is_masked(leaf));
+                    is_masked |= resource.properties.leaves().any(values::is_masked);
                 }
             }
         }
@@ -290,9 +290,9 @@ fn check_references_exist(
     FormaPlanInput { desired, rows, .. }: &FormaPlanInput,
 ) -> Result<(), ControlError> {
     let resources = desired.stacks.iter().flat_map(|stack| &stack.resources);
-    for reference in resources.flat_map(|resource| references(&resource.properties)) {
+    for reference in resources.flat_map(|resource| references_in(&resource.properties)) {
         let RefTarget::Resource { stack: Some(key), label, .. } = &reference.to else { continue };
-        let is_referred = |row: &Row| means(&reference, &row.stack, &row.type_name, &row.label);
+        let is_referred = |row: &Row| means(reference, &row.stack, &row.type_name, &row.label);
         if !rows.iter().any(|row| is_referred(row) && row.current.is_some()) {
             let why = format!("it depends on `{}/{label}`, which is not created yet", key.name);
             return Err(too_early(asked, &why, USE_A_REFERENCE));

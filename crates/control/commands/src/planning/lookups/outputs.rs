@@ -8,9 +8,9 @@ use super::{LookUp, failed, too_early, values};
 use crate::records::stacks::known_stack;
 use crate::records::stacks::outputs::{StackRows, load_stack, refers_to_secret, resolved, row_of, shown};
 use crate::records::stacks::secret_outputs::is_sealed;
-use crate::records::values::references;
 use formwork_core_model::{
     Expr, ExprLeaf, InstanceKey, Json, ProjectId, Ref, RefTarget, Stored, StoredLeaf, digest_of,
+    references_in,
 };
 use formwork_deploy::authorise::{AuthorisedCaller, Effect, Effects};
 use formwork_forma_model::{Lookup, LookupKind, wire};
@@ -128,12 +128,12 @@ pub(super) async fn stack_outputs(
             effects.add_shown(label, &declared);
             caller.authorise(effects).await?;
         }
-        for reference in references(&declared) {
+        for reference in references_in(&declared) {
             let RefTarget::Resource { stack: Some(stack), .. } = &reference.to else { continue };
             load_stack(&*services.reader, project, &stack.name, &mut rows).await?;
             // Fail if the resource is missing, or has an `intent`: a provider call whose outcome is not known yet.
             // Otherwise a default in the output's expression could hide that the value is only pending.
-            if row_of(&rows, &reference).is_none_or(|row| row.intent.is_some()) {
+            if row_of(&rows, reference).is_none_or(|row| row.intent.is_some()) {
                 return Err(unavailable());
             }
             if *stack.name != **label {

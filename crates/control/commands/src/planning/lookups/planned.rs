@@ -8,9 +8,8 @@ use super::{too_early, values};
 use crate::records::stacks::outputs::{StackRows, is_secret, refers_to_secret, resolved, row_of, shown};
 use crate::records::stacks::secret_outputs::is_storable;
 use crate::records::stacks::stack_labels;
-use crate::records::values::references;
 use formwork_core_model::{
-    Action, Expr, Json, Operand, Plan, Ref, RefTarget, Row, Step, Stored, is_target_stack,
+    Action, Expr, Json, Operand, Plan, Ref, RefTarget, Row, Step, Stored, is_target_stack, references_in,
 };
 use formwork_deploy::shared::steps::stack_name;
 use formwork_forma_model::{Forma, LookupKind, stack_id};
@@ -71,7 +70,7 @@ impl OutputForecast<'_> {
             matches!(self.foreseen(reference), Some(WatchedValue::Unknown | WatchedValue::Expected(_)))
         };
         for (name, value) in &self.forma.root_inputs {
-            if references(value).iter().any(is_unknown) {
+            if references_in(value).any(is_unknown) {
                 all.unknown_inputs.push(name.to_string());
             }
         }
@@ -153,7 +152,7 @@ impl OutputForecast<'_> {
 
     async fn load_referred(&self, declared: &Expr, rows: &mut StackRows) -> Result<(), ControlError> {
         let plan = &self.planned.plan;
-        for reference in references(declared) {
+        for reference in references_in(declared) {
             let RefTarget::Resource { stack: Some(key), .. } = &reference.to else { continue };
             if rows.contains_key(&*key.name) {
                 continue;
@@ -171,9 +170,9 @@ impl OutputForecast<'_> {
 
     /// The planned value of an output; `None` if it is not known.
     fn value(&self, declared: &Expr, rows: &StackRows) -> Option<Stored> {
-        let all = references(declared);
+        let all: Vec<&Ref> = references_in(declared).collect();
         let becomes_secret = |reference: &Ref| self.foreseen(reference) == Some(&WatchedValue::Secret);
-        if refers_to_secret(rows, declared) || all.iter().any(becomes_secret) {
+        if refers_to_secret(rows, declared) || all.iter().copied().any(becomes_secret) {
             return Some(withheld_output(&self.services.key));
         }
         let operand = |reference: &Ref| {

@@ -5,7 +5,6 @@
 
 use crate::planning::forced::{by_names, declaration};
 use crate::planning::{FormaPlanInput, FormaPlanner};
-use crate::records::values::known_changes;
 use formwork_core_model::group::{
     CallView, GroupChanges, InnerAction, OUTPUTS, ObjectChange, RESOURCES, inner_path, is_module_call,
 };
@@ -137,7 +136,7 @@ fn changed_outputs(step: &Step) -> BTreeSet<String> {
         [Segment::Key(group), Segment::Key(name), ..] if &**group == OUTPUTS => Some(name.to_string()),
         _ => None,
     };
-    known_changes(step).iter().filter_map(name).collect()
+    step.patch_operations().iter().filter_map(name).collect()
 }
 
 /// The objects that a plan changes in the call of another plan's step.

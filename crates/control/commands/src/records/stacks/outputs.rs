@@ -6,13 +6,12 @@ use super::secret_outputs::{is_sealed, is_storable};
 use super::stack_labels;
 use crate::records::address::Address;
 use crate::records::misspelt_stacks::StackLabels;
-use crate::records::values::{has_leaf, references};
 use formwork_access::authorise;
 use formwork_access::stacks::{LIST, stack_request};
 use formwork_core_model::group::secret_marks_property;
 use formwork_core_model::{
     Diagnostic, DiagnosticDetail, Diagnostics, ErrorCode, Expr, ExprLeaf, Formula, Json, Operand, Part, Path,
-    ProjectId, Ref, RefPath, RefTarget, Row, Tree, Visibility,
+    ProjectId, Ref, RefPath, RefTarget, Row, Tree, Visibility, references_in,
 };
 use formwork_engine_core::shown_by;
 use formwork_forma_model::{Forma, Output, stack_id, wire};
@@ -57,7 +56,7 @@ pub(crate) fn declared(forma: &Forma, stack: &str) -> OutputDeclarations {
 /// Whether a declared value contains a secret, or a reference that is marked as opaque.
 pub(crate) fn is_secret(value: &Expr) -> bool {
     let is_opaque = |reference: &Ref| reference.visibility == Visibility::Opaque;
-    has_leaf(value, |leaf| match leaf {
+    value.leaves().any(|leaf| match leaf {
         ExprLeaf::Secret(_) | ExprLeaf::KeepPrevious => true,
         ExprLeaf::Template(parts) | ExprLeaf::Formula(_, parts) => parts.iter().any(|part| match part {
             Part::Secret(_) => true,
@@ -147,7 +146,7 @@ fn held_by(row: &Row, reference: &Ref) -> Operand {
 /// Whether a value refers to a property that the state holds as a secret. The reference need not be marked as opaque: a
 /// property can be secret by its value alone, and can become so after the output was declared.
 pub(crate) fn refers_to_secret(rows: &StackRows, value: &Expr) -> bool {
-    references(value).iter().any(|reference| {
+    references_in(value).any(|reference| {
         matches!(reference.path, RefPath::Property(_))
             && shown(rows, reference) == Operand::Pending
             && row_of(rows, reference).is_some_and(|row| held_by(row, reference) == Operand::Pending)
@@ -173,7 +172,7 @@ pub(crate) fn follow(
     for stored in outputs.values_mut() {
         let Ok(before) = wire::read_value(stored.clone(), project) else { continue };
         let after = with_references(&before, &relabel);
-        if references(&after) != references(&before) {
+        if references_in(&after).ne(references_in(&before)) {
             *stored = wire::write_value(&after);
             has_changed = true;
         }
@@ -239,7 +238,7 @@ pub(crate) async fn load_referred(
     value: &Expr,
     rows: &mut StackRows,
 ) -> Result<(), ControlError> {
-    for reference in references(value) {
+    for reference in references_in(value) {
         if let RefTarget::Resource { stack: Some(stack), .. } = &reference.to
             && !rows.contains_key(&*stack.name)
             && authorise::may(principal, &stack_request(LIST, project, &stack.name))
@@ -283,7 +282,7 @@ pub(crate) async fn check_outputs(
             continue;
         }
         let elsewhere: Vec<Ref> =
-            references(value).into_iter().filter(|reference| !is_declared(reference)).collect();
+            references_in(value).filter(|reference| !is_declared(reference)).cloned().collect();
         if !elsewhere.is_empty() {
             load_referred(services, principal, project, value, &mut rows).await?;
         }
@@ -324,9 +323,7 @@ pub async fn declarable_outputs(
         if let Some(value) = &value {
             load_referred(services, principal, project, value, &mut rows).await?;
         }
-        match value
-            .filter(|value| references(value).iter().all(|reference| row_of(&rows, reference).is_some()))
-        {
+        match value.filter(|value| references_in(value).all(|reference| row_of(&rows, reference).is_some())) {
             Some(value) => outputs.push((name.into(), value)),
             None => others.push(name),
         }

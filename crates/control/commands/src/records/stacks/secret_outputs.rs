@@ -4,7 +4,6 @@
 use super::outputs::{OutputDeclarations, follow, is_secret};
 use super::{STACK, StackDoc, StackRecord};
 use crate::records::address::Address;
-use crate::records::values::has_leaf;
 use formwork_core_model::{Expr, ExprLeaf, Json, ProjectId, Sealed, Secret, StackId, same};
 use formwork_forma_model::{Forma, wire};
 use formwork_services::error::ControlError;
@@ -40,7 +39,7 @@ pub fn secret_output_names<'a>(
 
 /// Whether a secret output's value is the declared one. That of `setOnce` or `keepStored` is known only to its resource.
 pub(crate) fn is_storable(value: &Expr) -> bool {
-    !has_leaf(value, |leaf| matches!(leaf, ExprLeaf::Once(_) | ExprLeaf::KeepPrevious))
+    !value.leaves().any(|leaf| matches!(leaf, ExprLeaf::Once(_) | ExprLeaf::KeepPrevious))
 }
 
 /// Binds a ciphertext to its stack and output, so that it cannot be decrypted as another.

@@ -7,8 +7,8 @@
 use super::StackDoc;
 use super::outputs::{public_declaration, with_references};
 use super::settings::SettingChange;
-use crate::records::values::{means, references};
-use formwork_core_model::{Expr, ExprLeaf, Json, Ref, StackId, Step, same};
+use crate::records::values::means;
+use formwork_core_model::{Expr, ExprLeaf, Json, Ref, StackId, Step, references_in, same};
 use formwork_engine::Ending;
 use formwork_forma_model::{Forma, wire};
 
@@ -67,9 +67,9 @@ pub(crate) fn confirm(id: &StackId, doc: &mut StackDoc, ending: &Ending<'_>) -> 
 
 /// Whether a new declaration brings no literal part that the old one lacks.
 fn changes_only_references(old: Option<&Expr>, new: &Expr) -> bool {
-    let Some(any) = references(new).pop() else { return false };
+    let Some(any) = references_in(new).last() else { return false };
     let literal_parts =
-        |value: &Expr| wire::write_value(&with_references(value, &|reference| reference.clone_from(&any)));
+        |value: &Expr| wire::write_value(&with_references(value, &|reference| reference.clone_from(any)));
     matches!(new, Expr::Leaf(ExprLeaf::Ref(_)))
         || old.is_some_and(|old| literal_parts(old) == literal_parts(new))
 }

@@ -1,8 +1,7 @@
 //! Finds the stacks that a stack comes after: those whose outputs it looks up, and its declared dependencies.
 
 use super::{StackDoc, known_stack, labels_of, stack_labels};
-use crate::records::values::references;
-use formwork_core_model::{Json, Plan, PlanAttachments, ProjectId, RefTarget};
+use formwork_core_model::{Json, Plan, PlanAttachments, ProjectId, RefTarget, references_in};
 use formwork_forma_model::{Forma, Lookup, LookupKind, Part, stack_id, wire};
 use formwork_planner::{Upstreams, order_stacks};
 use formwork_services::error::ControlError;
@@ -78,7 +77,7 @@ fn looked_up(lookups: &[Lookup], project: &ProjectId) -> BTreeSet<String> {
     for lookup in lookups.iter().filter(|lookup| lookup.kind == LookupKind::Stack) {
         labels.insert(lookup.name.clone());
         let referred = wire::read_value(Json::Array(lookup.references.clone()), project).unwrap_or_default();
-        for reference in references(&referred) {
+        for reference in references_in(&referred) {
             if let RefTarget::Resource { stack: Some(stack), .. } = &reference.to {
                 labels.insert(stack.name.to_string());
             }

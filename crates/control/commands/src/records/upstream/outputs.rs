@@ -5,8 +5,7 @@ use crate::records::stacks::StackDoc;
 use crate::records::stacks::outputs::{
     StackRows, load_stack, public_declaration, refers_to_secret, resolved, row_of, shown,
 };
-use crate::records::values::references;
-use formwork_core_model::{Expr, Json, Operand, ProjectId, Ref, RefTarget, same};
+use formwork_core_model::{Expr, Json, Operand, ProjectId, Ref, RefTarget, references_in, same};
 use formwork_forma_model::{Lookup, LookupKind, stack_id};
 use formwork_services::error::ControlError;
 use formwork_store_core::{Reader, Record as _};
@@ -103,7 +102,10 @@ impl DeclaredOutputs {
 
     /// The references in one output.
     pub(super) fn references(&self, name: &str) -> Vec<Ref> {
-        self.0.get(name).and_then(Option::as_ref).map_or_default(references)
+        self.0
+            .get(name)
+            .and_then(Option::as_ref)
+            .map_or_default(|value| references_in(value).cloned().collect())
     }
 
     /// Adds the rows of the stacks that the outputs refer to.
@@ -134,7 +136,7 @@ impl DeclaredOutputs {
             Some(None) => return OutputValue::Secret,
             Some(Some(declared)) => declared,
         };
-        if references(declared).iter().any(|reference| operand(reference).is_none()) {
+        if references_in(declared).any(|reference| operand(reference).is_none()) {
             return OutputValue::Absent;
         }
         if refers_to_secret(rows, declared) {

@@ -1,7 +1,7 @@
 //! A plan's effect on the value of a reference, as far as its steps tell.
 
 use super::references::overlaps;
-use crate::records::values::{known_changes, referred_path};
+use crate::records::values::referred_path;
 use formwork_core_model::{Action, Json, Object, Patch, Path, Plan, Planned, Ref, Step, same};
 use formwork_planner::{is_create_only, renames_object};
 use formwork_services::records::stack_users::ValueEffect;
@@ -46,7 +46,7 @@ pub(super) fn new_value(
         return None;
     }
     // The repair of drift leads back to the value that the state has.
-    let change = known_changes(step).iter().find(|change| !change.drift && overlaps(&change.path, &path));
+    let change = step.patch_operations().iter().find(|change| !change.drift && overlaps(&change.path, &path));
     let planned = match (change, step.after.as_ref().and_then(|after| after.at(&path))) {
         (Some(change), _) if change.path.segments().len() <= path.segments().len() => {
             let rest: Path = path.segments().iter().skip(change.path.segments().len()).cloned().collect();

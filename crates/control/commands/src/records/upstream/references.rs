@@ -2,10 +2,10 @@
 
 use crate::records::from_rows::expression;
 use crate::records::stacks::outputs::resolved;
-use crate::records::values::{references, referred_path};
+use crate::records::values::referred_path;
 use formwork_core_model::{
     Digest, Expr, InstanceKey, Json, Operand, Path, ProjectId, Ref, RefTarget, Row, Segment, StackId, Stored,
-    Visibility, digest_of, digest_of_part, same, secret_digest_at,
+    Visibility, digest_of, digest_of_part, references_in, same, secret_digest_at,
 };
 use formwork_engine_core::shown_by;
 use formwork_forma_model::extract::{Observed, ObservedLeaf};
@@ -38,7 +38,7 @@ pub(super) fn sent_values(row: &Row, project: &ProjectId) -> Vec<SentValue> {
 
 impl SentValue {
     pub(super) fn references(&self) -> Vec<Ref> {
-        references(&self.declared)
+        references_in(&self.declared).cloned().collect()
     }
 
     /// The value that it would be sent now, or the digest of that, if it is certainly not the one that was sent. It is null

@@ -6,7 +6,7 @@ use super::references::{SentValue, is_bound, sent_values, value_name};
 use crate::records::stacks::outputs::StackRows;
 use crate::records::stacks::settings::SettingChange;
 use crate::records::stacks::{STACK, StackDoc, stacks_with};
-use crate::records::values::{has_leaf, means};
+use crate::records::values::means;
 use formwork_core_model::{
     Action, DeletionPolicy, Inputs, Operand, OperationKind, Plan, PlannedStack, Ref, Row, RowId, RowRef,
     StackId, Step, StoredLeaf, is_target_stack,
@@ -362,6 +362,6 @@ fn using_stack(id: StackId, doc: &StackDoc) -> UsingStack {
 /// Whether a row was sent a secret string that may have a value of `source` in it.
 fn has_secret_text(row: &Row, source: &Row) -> bool {
     let Some(object) = &row.current else { return false };
-    let has_digest = has_leaf(&object.sent, |leaf| matches!(leaf, StoredLeaf::Digest(_)));
+    let has_digest = object.sent.leaves().any(|leaf| matches!(leaf, StoredLeaf::Digest(_)));
     has_digest && row.referents.values().any(|id| *id == source.id)
 }

@@ -6,7 +6,6 @@ use super::{RestoreDeletes, limits};
 use crate::planning::FormaPlanInput;
 use crate::planning::generators::is_inner_secret_only;
 use crate::records::from_rows::by_id;
-use crate::records::values::known_changes;
 use crate::undo::adjustment::source_row;
 use crate::undo::change::{Change, Changes, UndoAction};
 use formwork_core_model::group::{GroupChanges, InnerAction};
@@ -123,7 +122,7 @@ fn older_loss(change: &Change, plan: &Plan, step: &Step, catalog: &TypeCatalog) 
 /// its inputs have absorbed a hotfix. The values of a group's objects cannot be sent one by one.
 fn overwritten_drift(change: &Change, plan: &Plan, step: &Step) -> Option<String> {
     let before = change.applied.before.as_ref()?;
-    let applied = change.applied.write.as_ref().map_or(&[][..], known_changes);
+    let applied = change.applied.write.as_ref().map_or(&[][..], Step::patch_operations);
     let mut paths = Vec::new();
     for object in plan.object_changes(step, None) {
         let known = object.attributes.iter().filter(|own| own.after.is_none_or(Planned::is_known));

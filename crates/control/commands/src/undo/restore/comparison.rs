@@ -1,7 +1,6 @@
 //! Compares an object after a restore with the one that the apply has found. It names paths and no values, since anyone who may
 //! see the apply can read the report.
 
-use crate::records::values::known_changes;
 use crate::undo::added::{Added, added, is_blank, sendable};
 use crate::undo::before::Before;
 use crate::undo::secrets::read_digest;
@@ -237,7 +236,7 @@ impl Expectation {
 impl Findings {
     /// Compares the attributes of a group's objects to which the apply has given a known value. Their providers compute the others.
     fn compare_patched(&mut self, write: Option<&Step>, before: &Stored, live: &Stored) {
-        let changes = write.into_iter().flat_map(known_changes);
+        let changes = write.into_iter().flat_map(Step::patch_operations);
         for change in changes.filter(|change| change.after.as_ref().is_none_or(Planned::is_known)) {
             let [was, is] = [before, live].map(|read| read.at(&change.path).unwrap_or_default().comparable());
             add_differences(change.path.clone(), &was, &is, &mut self.differing);

@@ -6,7 +6,6 @@ use super::obstacle::Obstacle;
 use super::secrets::LostInputs;
 use crate::planning::generators::{is_secret_only, settings_differ};
 use crate::records::from_rows::by_id;
-use crate::records::values::known_changes;
 use crate::undo::added::{added, sendable};
 use crate::undo::values::reads_own_values;
 use formwork_core_model::generator::draws_again;
@@ -121,7 +120,8 @@ fn limit(plan: &Plan, step: &Step, earlier: Option<&Object>, is_adopted: bool) -
             "it imports objects, which a restore must not delete"
         }
         (Action::Update, _) => {
-            let fixed = known_changes(step)
+            let fixed = step
+                .patch_operations()
                 .iter()
                 .find(|change| change.immutable && !plan.is_group(&step.type_name))?;
             return Some(format!("`{}` may not change back without a replacement", fixed.path));

@@ -5,7 +5,6 @@ use super::Restorer;
 use super::comparison::{After, Baseline, Expectation};
 use crate::operations::{RestoreReports, announce_restore};
 use crate::records::stacks::labels_of;
-use crate::records::values::live_properties;
 use async_trait::async_trait;
 use formwork_core_model::restore::restore_id;
 use formwork_core_model::{
@@ -144,7 +143,7 @@ impl Restorer {
                 resource.demote(RestoreOutcome::NotChecked, "its read has failed");
             }
             (Some((row, object)), seen) => {
-                let live = live_properties(seen);
+                let live = seen.and_then(Observation::properties);
                 let write = expectation.write.and_then(|step| reads.plan.step(step));
                 expectation.judge(
                     resource,

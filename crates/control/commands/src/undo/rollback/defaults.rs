@@ -1,6 +1,5 @@
 //! Finds the provider's defaults that later operations have overridden. Inside a group, a rollback cannot send them one by one.
 
-use crate::records::values::known_changes;
 use crate::undo::added::{added, is_blank, is_restriction, property_of, sendable};
 use crate::undo::change::{Change, Changes, UndoAction};
 use formwork_core_model::group::{GroupChanges, RESOURCES};
@@ -74,7 +73,7 @@ pub(super) fn remaining(change: &Change, steps: &[&Step], catalog: &TypeCatalog)
         return messages;
     }
     for (path, earlier) in &change.applied.defaults {
-        let resets = |step: &&Step| known_changes(step).iter().any(|own| path.contains(&own.path));
+        let resets = |step: &&Step| step.patch_operations().iter().any(|own| path.contains(&own.path));
         if let Err(reason) = earlier
             && !steps.iter().any(resets)
         {

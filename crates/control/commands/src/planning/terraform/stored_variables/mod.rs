@@ -11,7 +11,6 @@ mod values;
 
 use crate::planning::common::keyed_resources;
 use crate::planning::{FormaPlanInput, FormaPlanner};
-use crate::records::values::has_leaf;
 use formwork_core_model::group::{CallView, is_root};
 use formwork_core_model::{
     Desired, Diagnostic, ErrorCode, Expr, ExprLeaf, Mode, ProjectId, Ref, ResourceDesired, Row, StackId,
@@ -172,7 +171,7 @@ fn row_of<'r>(
 /// Whether a declaration makes the planner take values from the state, with a placeholder, `setOnce` or `ignoreChanges`.
 fn asks_for_stored_values(root: &ResourceDesired) -> bool {
     ignores_variables(root)
-        || has_leaf(&root.properties, |leaf| matches!(leaf, ExprLeaf::KeepPrevious | ExprLeaf::Once(_)))
+        || root.properties.leaves().any(|leaf| matches!(leaf, ExprLeaf::KeepPrevious | ExprLeaf::Once(_)))
 }
 
 /// Whether a root ignores the changes of more than its plain inputs.
