@@ -16,12 +16,13 @@ use crate::ui::say;
 use formwork_api::Client;
 use formwork_client::error::SessionError;
 use formwork_client::session::{self, Involvement, Need, Planned, Requester};
-use formwork_core_model::{OperationId, OperationKind};
+use formwork_core_model::OperationId;
 use formwork_diagnostics::clean;
 use lock_wait::LockWait;
 use serde_json::Value;
 use signals::Signals;
 use std::num::NonZeroU16;
+use std::ops::Deref;
 use supervision::Supervision;
 use tokio::sync::watch;
 
@@ -37,6 +38,14 @@ pub(crate) struct Session {
     supervision: Option<Supervision>,
     /// The id by which a server finds the operation of this command, until its own id is known.
     invocation: Option<String>,
+}
+
+impl Deref for Session {
+    type Target = session::Session;
+
+    fn deref(&self) -> &Self::Target {
+        &self.inner
+    }
 }
 
 impl Session {
@@ -110,11 +119,6 @@ impl Session {
         refusal.map_or(Ok(()), |refusal| Err(refusal.into()))
     }
 
-    /// Fails if the local server would reach a cloud with another profile than this shell's.
-    pub(crate) fn check_profile(&self) -> Result<(), SessionError> {
-        self.inner.check_profile()
-    }
-
     /// Says why a plugin is not started, if it differs from the lock.
     pub(crate) fn note_unlocked_plugin(&self) {
         self.inner.note_unlocked_plugin(&context());
@@ -123,20 +127,6 @@ impl Session {
     /// The value of `--review-source`, unless it is empty.
     pub(crate) fn review_source(&self) -> Option<&str> {
         self.review_source.as_deref()
-    }
-
-    /// The client that submits a review.
-    pub(crate) fn submitting_client(&self) -> Client {
-        self.inner.submitting_client()
-    }
-
-    pub(crate) fn client(&self) -> &Client {
-        self.inner.client()
-    }
-
-    /// The address of the server or the database; `None` if the state is on this machine.
-    pub(crate) fn address(&self) -> Option<&str> {
-        self.inner.address()
     }
 
     /// A query with the selected environment added, for a request that plans or changes a stack or a formation.
@@ -214,16 +204,6 @@ impl Session {
         self.inner.settle(canceled.iter().map(|id| id.as_str().into()).collect()).await
     }
 
-    /// Whether there is no store, so that a plan of this session cannot be applied by another.
-    pub(crate) fn keeps_nothing(&self) -> bool {
-        self.inner.keeps_nothing()
-    }
-
-    /// Whether this process runs the operations that it requests.
-    pub(crate) fn is_embedded(&self) -> bool {
-        self.inner.is_embedded()
-    }
-
     /// Whether an operation is running in this process.
     pub(crate) fn runs(&self, operation: &str) -> bool {
         self.inner.own_work().operations().iter().any(|running| running.as_str() == operation)
@@ -291,16 +271,6 @@ impl Session {
             Err(reason) if reason.is_operation_left() => Ok(()),
             resumed => resumed,
         }
-    }
-
-    /// The unfinished operations that no process runs.
-    pub(crate) async fn interrupted(&self) -> Result<Vec<OperationId>, SessionError> {
-        self.inner.interrupted().await
-    }
-
-    /// Whether this command has taken over an operation of this kind on the stack or formation with this name or id.
-    pub(crate) fn has_taken_over(&self, kind: OperationKind, name: &str) -> bool {
-        self.inner.has_taken_over(kind, name)
     }
 
     /// Ends the session. A process that is its own server stays until its work is done, unless a second signal comes.
