@@ -6,7 +6,7 @@ use crate::exit::Exit;
 use crate::session::Session;
 use crate::ui::machine::print;
 use formwork_api::view::decode;
-use formwork_api::{Client, ClientError, HttpMethod};
+use formwork_api::{Client, ClientError, HttpMethod, Page};
 use formwork_core_model::{SourceFile, SourceMap};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -64,6 +64,32 @@ pub(super) async fn read_as<T: DeserializeOwned>(
     query: &[(&str, &str)],
 ) -> Result<T, CommandError> {
     Ok(decode(&read_json(client, path, query).await?)?)
+}
+
+/// Reads all pages of a list, each like [`read_json`].
+pub(super) async fn read_all<T: DeserializeOwned>(
+    client: &Client,
+    path: &str,
+    query: &[(&str, &str)],
+) -> Result<Vec<T>, ClientError> {
+    let limit = Page::<T>::MAX_LIMIT.to_string();
+    let mut all = Vec::new();
+    loop {
+        let offset = all.len().to_string();
+        let query = [query, &[("limit", limit.as_str()), ("offset", offset.as_str())]].concat();
+        let page: Page<T> =
+            decode(&read_json(client, path, &query).await?).map_err(ClientError::Transport)?;
+        let is_empty = page.data.is_empty();
+        all.extend(page.data);
+        if is_empty || all.len() as u64 >= page.total {
+            return Ok(all);
+        }
+    }
+}
+
+/// Whether the caller may not make a request.
+pub(super) fn is_forbidden(error: &ClientError) -> bool {
+    error.api().is_some_and(|refusal| refusal.status == 403)
 }
 
 /// The query that names the tenant, if there is one.

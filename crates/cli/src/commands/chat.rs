@@ -1,6 +1,6 @@
 //! `chat`: a conversation with a deployed AI agent. Answers go to stdout; prompts and tool calls go to stderr.
 
-use super::answer::read_json;
+use super::answer::{project_query, read_all};
 use super::routed::next_frame;
 use crate::args::Chat;
 use crate::error::CommandError;
@@ -68,23 +68,12 @@ async fn agent_id(client: &Client, arguments: &Chat) -> Result<String, CommandEr
     if name.strip_prefix("agent_").is_some_and(is_id) {
         return Ok(name.to_owned());
     }
-    let mut found = Vec::new();
-    let mut seen = 0_usize;
-    loop {
-        let offset = seen.to_string();
-        let mut query = vec![("limit", "100"), ("offset", offset.as_str())];
-        query.extend(arguments.project_id.as_deref().map(|id| ("project_id", id)));
-        let page = read_json(client, "/agents", &query).await?;
-        let agents = page["data"].as_array().map_or(&[][..], Vec::as_slice);
-        let named = agents.iter().filter(|agent| agent["name"] == name || agent["id"] == name);
-        found.extend(named.filter_map(|agent| agent["id"].as_str().map(str::to_owned)));
-        seen += agents.len();
-        if agents.len() < 100 {
-            break;
-        }
-    }
+    let agents: Vec<Value> =
+        read_all(client, "/agents", &project_query(arguments.project_id.as_deref())).await?;
+    let named = agents.iter().filter(|agent| agent["name"] == name || agent["id"] == name);
+    let found: Vec<&str> = named.filter_map(|agent| agent["id"].as_str()).collect();
     match found.as_slice() {
-        [one] => Ok(one.clone()),
+        [one] => Ok((*one).to_owned()),
         [] => Err(CommandError::Unavailable(format!(
             "no agent is named `{name}`; run `{} list-agents`",
             ui::hint::program()

@@ -1,12 +1,10 @@
 //! Replaces the names of policies and users by their ids, for the routes that take only ids.
 
+use super::answer::read_all;
 use crate::args::{ResourceAction, ResourceCall};
 use crate::error::CommandError;
 use crate::session::Session;
-use formwork_api::HttpMethod;
 use serde_json::Value;
-
-const PAGE_SIZE: usize = 100;
 
 /// A collection whose objects can be named.
 pub(super) struct Named {
@@ -25,22 +23,10 @@ impl Named {
             return Ok(());
         }
         let path = format!("/{}", self.plural);
-        let mut ids = Vec::new();
-        for offset in (0..usize::MAX).step_by(PAGE_SIZE) {
-            let [limit, offset] = [PAGE_SIZE, offset].map(|number| number.to_string());
-            let query = [("limit", limit.as_str()), ("offset", offset.as_str())];
-            // A caller who may not list them gets the answer of the request itself.
-            let Ok(answer) = session.client().request(HttpMethod::Get, &path, &query, None).await else {
-                return Ok(());
-            };
-            let page = answer.body.unwrap_or_default();
-            let items = page["data"].as_array().map_or_default(Vec::as_slice);
-            let matching = items.iter().filter(|item| item[self.name_member] == text.as_str());
-            ids.extend(matching.filter_map(|item| item["id"].as_str()).map(str::to_owned));
-            if items.len() < PAGE_SIZE {
-                break;
-            }
-        }
+        // A caller who may not list them gets the answer of the request itself.
+        let Ok(items) = read_all::<Value>(session.client(), &path, &[]).await else { return Ok(()) };
+        let matching = items.iter().filter(|item| item[self.name_member] == text.as_str());
+        let mut ids: Vec<&str> = matching.filter_map(|item| item["id"].as_str()).collect();
         if ids.len() > 1 {
             let message = format!(
                 "several {} are named `{text}`. Pass one of their ids: {}",
@@ -50,7 +36,7 @@ impl Named {
             return Err(CommandError::Argument(message));
         }
         if let Some(id) = ids.pop() {
-            *text = id;
+            id.clone_into(text);
         }
         Ok(())
     }

@@ -1,18 +1,21 @@
 //! `output`: prints the outputs of a stack or a formation, which are the named values that it publishes.
 
 use crate::args::ShowOutput;
-use crate::commands::answer::{get, get_as, print_output, project_query};
+use crate::commands::answer::{
+    get, get_as, is_forbidden, print_output, project_query, read_all, request_error,
+};
 use crate::commands::environment_stacks;
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::session::Session;
 use crate::ui::{json, notice, outputs, say, text};
+use formwork_api::StackOutputs;
 use formwork_api::view::{FormationOutputs, decode};
-use formwork_api::{Page, StackOutputs};
 use formwork_client::project::id::Source;
 use formwork_diagnostics::clean;
 use serde_json::Value;
 use std::io::IsTerminal as _;
+use std::sync::Arc;
 
 const PERMISSION: &str = "reading a stack's outputs needs the permission `stacks:ListStacks`";
 
@@ -182,22 +185,12 @@ pub(super) fn of_formation(formation: FormationOutputs) -> StackOutputs {
 /// The outputs of the project's formations.
 async fn formations(session: &Session, project: Option<&str>) -> Result<Vec<StackOutputs>, CommandError> {
     let project = crate::commands::stacks::named_tenant(session, project).await?;
-    let mut all = Vec::new();
-    loop {
-        let offset = all.len().to_string();
-        let mut query = vec![("limit", "100"), ("offset", offset.as_str())];
-        query.extend(project.as_deref().map(|id| ("project_id", id)));
-        let page = match get(session, "/formations", &query).await {
-            // The caller may have permission to list stacks but not formations.
-            Err(CommandError::Refused { error, .. }) if error.status == 403 => return Ok(all),
-            page => page?,
-        };
-        let page: Page<FormationOutputs> = decode(&page)?;
-        let is_empty = page.data.is_empty();
-        all.extend(page.data.into_iter().map(of_formation));
-        if is_empty || all.len() as u64 >= page.total {
-            return Ok(all);
-        }
+    let client = session.client().clone().with_timeout(None);
+    match read_all(&client, "/formations", &project_query(project.as_deref())).await {
+        Ok(all) => Ok(all.into_iter().map(of_formation).collect()),
+        // The caller may have permission to list stacks but not formations.
+        Err(error) if is_forbidden(&error) => Ok(Vec::new()),
+        Err(error) => Err(request_error(error, &Arc::default())),
     }
 }
 

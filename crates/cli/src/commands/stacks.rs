@@ -2,7 +2,7 @@
 //!
 //! A *stack* is a group of resources that a forma declares.
 
-use super::answer::read_as;
+use super::answer::{is_forbidden, project_query, read_all, read_as};
 use super::formation_name::{self, StoredFormation};
 use crate::args::{Commands, Drift, FormaDestroy, Inventory, Static};
 use crate::error::CommandError;
@@ -14,7 +14,7 @@ use formwork_core_model::{OperationKind, Suggest};
 use formwork_diagnostics::clean;
 use serde::de::DeserializeOwned;
 
-/// How many formations are requested at once.
+/// How many tenants are requested at once.
 const PAGE_SIZE: usize = 100;
 
 /// Requests a list; `None` if the caller may not see it.
@@ -67,20 +67,9 @@ pub(super) async fn formations(
     project: Option<&str>,
 ) -> Result<Vec<StoredFormation>, CommandError> {
     let project = named_tenant(session, project).await?;
-    let project = project.as_deref();
-    let mut all = Vec::new();
-    loop {
-        let limit = PAGE_SIZE.to_string();
-        let offset = all.len().to_string();
-        let page =
-            list_if_permitted(session, "/formations", project, &[("limit", &limit), ("offset", &offset)])
-                .await?;
-        let page = page.map_or_default(|page: Page<StoredFormation>| page.data);
-        let is_last = page.len() < PAGE_SIZE;
-        all.extend(page);
-        if is_last {
-            return Ok(all);
-        }
+    match read_all(session.client(), "/formations", &project_query(project.as_deref())).await {
+        Err(error) if is_forbidden(&error) => Ok(Vec::new()),
+        all => Ok(all?),
     }
 }
 

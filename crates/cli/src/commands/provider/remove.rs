@@ -2,14 +2,14 @@
 
 use super::{CurrentProject, InstalledProvider, all_installed, is_named};
 use crate::args::{Global, ProviderRemove};
-use crate::commands::answer::read_as;
+use crate::commands::answer::{read_all, read_as};
 use crate::commands::plugin::{note_server_needs_restart, user_directory};
 use crate::commands::project;
 use crate::error::{CommandError, PluginError, ProviderError};
 use crate::exit::Exit;
 use crate::session::Session;
 use crate::ui::json;
-use formwork_api::{Formation, Page, ProviderUse, ResourceStatus, Stats};
+use formwork_api::{Formation, ProviderUse, ResourceStatus, Stats};
 use formwork_client::session::Need;
 use formwork_plugin_terraform::naming;
 use serde_json::Value;
@@ -210,14 +210,6 @@ async fn managed_types(session: &Session) -> Result<BTreeMap<String, u64>, Comma
 
 /// The ids on all pages of a list.
 async fn ids(session: &Session, path: &str, query: &[(&str, &str)]) -> Result<Vec<String>, CommandError> {
-    let mut ids = Vec::new();
-    loop {
-        let offset = ids.len().to_string();
-        let page: Page<Value> =
-            read_as(session.client(), path, &[query, &[("offset", offset.as_str())]].concat()).await?;
-        ids.extend(page.data.iter().map(|item| item["id"].as_str().unwrap_or_default().to_owned()));
-        if page.data.is_empty() || ids.len() as u64 >= page.total {
-            return Ok(ids);
-        }
-    }
+    let items: Vec<Value> = read_all(session.client(), path, query).await?;
+    Ok(items.iter().map(|item| item["id"].as_str().unwrap_or_default().to_owned()).collect())
 }
