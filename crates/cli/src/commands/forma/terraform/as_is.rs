@@ -2,7 +2,9 @@
 
 use super::provider_versions::VersionChooser;
 use super::source::{DEFAULT_WORKSPACE, Input, selected_workspace};
-use super::{VERB, apply_command, as_is_environment, environment, note, workflow};
+use super::{
+    VERB, apply_command, as_is_environment, connect, environment, incomplete, note, workflow, write_main,
+};
 use crate::args::{Global, ImportTerraform, VarFiles};
 use crate::commands::forma::work::PlanWorkflow;
 use crate::commands::forma::{load_forma, lookups, project_flag, quoted_path, sent_code, unfinished_import};
@@ -16,7 +18,6 @@ use crate::ui::text::counted;
 use formwork_api::FormaMode;
 use formwork_client::forma::Evaluated;
 use formwork_client::project::lock::Lock;
-use formwork_client::session::Need;
 use formwork_client::state_addresses::initialised_state;
 use formwork_forma::extract::write::TerraformInstance;
 use formwork_forma::{Adoption, Forma, Resource};
@@ -52,9 +53,7 @@ pub(super) async fn import(
     let environment = as_is_environment::open(global, arguments, &root, &workspace)?;
     let import = AsIs { arguments, input, main: out.join(MAIN), root, workspace, backend, environment };
     Box::pin(import.write_project(&bundle)).await?;
-    let mut session = Session::connect(global, Need::Write).await?;
-    session.check_profile()?;
-    session.report_source(global, None);
+    let session = connect(global).await?;
     let outcome = Box::pin(import.adopt(&session, &bundle)).await;
     session.leave().await;
     outcome
@@ -92,11 +91,7 @@ impl AsIs<'_> {
             note(&format!("Using the existing {}.", self.main.display()));
             return Ok(());
         }
-        unfinished_import::begin(&self.main)?;
-        formwork_files::rewrite(&self.main, self.code().as_bytes())
-            .map_err(CommandError::writing(&self.main))?;
-        note(&format!("Wrote {}.", self.main.display()));
-        Ok(())
+        write_main(&self.main, &self.code())
     }
 
     fn code(&self) -> String {
@@ -163,11 +158,7 @@ forma {{
             }
             let adopted = work.run(session, command, Arc::clone(&drawn)).await;
             if arguments.simulate || !matches!(adopted, Ok(Exit::Done)) {
-                note(&format!(
-                    "The import is not complete. To complete it, run `{} {VERB}` again.",
-                    hint::program()
-                ));
-                return adopted.map(Exit::changes_as_done);
+                return incomplete(adopted);
             }
         }
         unfinished_import::end(&self.main)?;

@@ -87,9 +87,7 @@ pub(crate) async fn import_terraform(
         None => None,
     };
     crate::context::use_providers(providers.versions());
-    let mut session = Session::connect(global, Need::Write).await?;
-    session.check_profile()?;
-    session.report_source(global, None);
+    let session = connect(global).await?;
     let import = Import { session: &session, arguments, main, input, providers, root, environment };
     let outcome = Box::pin(import.run()).await;
     session.leave().await;
@@ -176,11 +174,7 @@ impl Import<'_> {
             .run(self.session, self.command(&forma), Arc::clone(&drawn))
             .await;
         if self.arguments.simulate || !matches!(adopted, Ok(Exit::Done)) {
-            note(&format!(
-                "The import is not complete. To complete it, run `{} {VERB}` again.",
-                hint::program()
-            ));
-            return adopted.map(Exit::changes_as_done);
+            return incomplete(adopted);
         }
         // From here on, the forma may be applied like any other.
         unfinished_import::end(&self.main)?;
@@ -253,11 +247,10 @@ impl Import<'_> {
         }
         project::provide(&arguments.out, &written.packages, self.providers.pins()).await?;
         let text = written.files.first().map_or_default(|file| file.text.as_str());
-        self.write_main(&code::with_relative_directory(
-            text,
-            &self.input.directory,
-            &self.relative_directory()?,
-        ))
+        write_main(
+            &self.main,
+            &code::with_relative_directory(text, &self.input.directory, &self.relative_directory()?),
+        )
     }
 
     /// The directory in which Terraform ran, relative to the project.
@@ -265,14 +258,6 @@ impl Import<'_> {
         let relative =
             relative_source(&self.arguments.out, &self.input.directory).map_err(ModuleError::from)?;
         Ok(relative.trim_end_matches('/').to_owned())
-    }
-
-    /// Writes `main.pkl`, after marking the import as unfinished so that an ordinary `apply` rejects the file.
-    fn write_main(&self, text: &str) -> Result<(), CommandError> {
-        unfinished_import::begin(&self.main)?;
-        formwork_files::rewrite(&self.main, text.as_bytes()).map_err(CommandError::writing(&self.main))?;
-        note(&format!("Wrote {}.", self.main.display()));
-        Ok(())
     }
 
     fn command(&self, forma: &Forma) -> FormaCommand {
@@ -317,6 +302,28 @@ impl Import<'_> {
         ));
         lines.join("\n")
     }
+}
+
+/// Opens the session of an import.
+async fn connect(global: &Global) -> Result<Session, CommandError> {
+    let mut session = Session::connect(global, Need::Write).await?;
+    session.check_profile()?;
+    session.report_source(global, None);
+    Ok(session)
+}
+
+/// Writes `main.pkl`, after marking the import as unfinished so that an ordinary `apply` rejects the file.
+fn write_main(main: &Path, text: &str) -> Result<(), CommandError> {
+    unfinished_import::begin(main)?;
+    formwork_files::rewrite(main, text.as_bytes()).map_err(CommandError::writing(main))?;
+    note(&format!("Wrote {}.", main.display()));
+    Ok(())
+}
+
+/// Ends an import whose adoption was only shown, was declined or has failed.
+fn incomplete(adopted: Result<Exit, CommandError>) -> Result<Exit, CommandError> {
+    note(&format!("The import is not complete. To complete it, run `{} {VERB}` again.", hint::program()));
+    adopted.map(Exit::changes_as_done)
 }
 
 /// The request that applies `forma`.

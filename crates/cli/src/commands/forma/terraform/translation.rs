@@ -5,7 +5,7 @@
 //! of its own, so one that differs is replaced only if a plan of the adopted object changes it.
 
 use super::root::Root;
-use super::{Import, VERB, console, load_forma, note, targets};
+use super::{Import, VERB, console, load_forma, note, targets, write_main};
 use crate::args::VarFiles;
 use crate::commands::answer::{get_as, project_query};
 use crate::commands::{module, project};
@@ -167,7 +167,7 @@ impl Import<'_> {
             let path = self.write_beside(&part.name, &formatted(&part.text))?;
             note(&format!("Wrote {}.", path.display()));
         }
-        self.write_main(&formatted(&draft.text))?;
+        write_main(&self.main, &formatted(&draft.text))?;
         for name in translation.taken_files.iter().filter(|name| is_translation(&arguments.out.join(name))) {
             note(&format!("`{name}` is from an earlier import, and this one does not use it."));
         }
