@@ -2,7 +2,7 @@
 //!
 //! An environment's file only names the stack, the workspace and the team's own variable files.
 
-use super::environment::{new_name, plain_name, select};
+use super::environment::{choose_name, select};
 use super::project_file::{ProjectFile, values_file};
 use super::source::DEFAULT_WORKSPACE;
 use super::unfinished_import;
@@ -59,13 +59,7 @@ pub(super) fn open(
     }
 
     let has_stack = |name: &String| file.values(name).is_ok_and(|values| values.get(STACK) == Some(&stack));
-    let name = named
-        .or_else(|| file.environments().into_iter().find(has_stack))
-        .or_else(|| new_name(arguments, workspace, &file));
-    let Some(name) = name.filter(|name| !name.is_empty() && *name == plain_name(name)) else {
-        let message = "the stack needs an environment. Pass `--environment NAME`, with a name of letters, digits, `-`, `_` and `.`";
-        return Err(CommandError::Argument(message.to_owned()));
-    };
+    let name = choose_name(named, arguments, workspace, &file, has_stack)?;
     let mut values = file.values(&name)?;
     let marked = unfinished_import::in_environment(&main, &name);
     let has_workspace =

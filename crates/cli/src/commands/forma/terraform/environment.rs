@@ -31,8 +31,25 @@ pub(super) fn plain_name(text: &str) -> String {
     name.trim_start_matches(['-', '_', '.']).chars().take(MAX_NAME_BYTES).collect()
 }
 
+/// The name of the import's environment: the one that the user has `named`, else the one that has the stack, else a new one.
+pub(super) fn choose_name(
+    named: Option<String>,
+    arguments: &ImportTerraform,
+    workspace: &str,
+    file: &ProjectFile,
+    has_stack: impl Fn(&String) -> bool,
+) -> Result<String, CommandError> {
+    let name = named
+        .or_else(|| file.environments().into_iter().find(has_stack))
+        .or_else(|| new_name(arguments, workspace, file));
+    name.filter(|name| !name.is_empty() && *name == plain_name(name)).ok_or_else(|| {
+        let message = "the stack needs an environment. Pass `--environment NAME`, with a name of letters, digits, `-`, `_` and `.`";
+        CommandError::Argument(message.to_owned())
+    })
+}
+
 /// A free name for a new environment: that of the workspace, of the last variable file, or of the stack.
-pub(super) fn new_name(arguments: &ImportTerraform, workspace: &str, file: &ProjectFile) -> Option<String> {
+fn new_name(arguments: &ImportTerraform, workspace: &str, file: &ProjectFile) -> Option<String> {
     // Only the user knows in which state such a project keeps the stack.
     if file.has_separate_states() {
         return None;
@@ -107,14 +124,7 @@ impl ImportEnvironment {
 
         let has_stack =
             |name: &String| file.values(name).is_ok_and(|values| values.get(&variable) == Some(&stack));
-        let name = named
-            .or_else(|| file.environments().into_iter().find(has_stack))
-            .or_else(|| new_name(arguments, &input.workspace, &file));
-        let Some(name) = name.filter(|name| !name.is_empty() && *name == plain_name(name)) else {
-            return Err(CommandError::Argument(
-                "the stack needs an environment. Pass `--environment NAME`, with a name of letters, digits, `-`, `_` and `.`".to_owned(),
-            ));
-        };
+        let name = choose_name(named, arguments, &input.workspace, &file, has_stack)?;
         let mut values = file.values(&name)?;
         let marked = unfinished_import::in_environment(&main, &name);
         if !values.is_empty() && !unfinished_import::is_marked(&marked) {
