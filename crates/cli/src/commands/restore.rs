@@ -1,14 +1,16 @@
 //! Follows the restore of an apply that has failed, and shows its report.
 
 use super::answer::read_as;
+use super::apply_report::ApplyReport;
 use super::command_status::Outcomes;
-use super::deploy;
+use super::{deploy, unfinished_rotation};
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::session::{Session, Stopping};
 use crate::ui::{self, hint, say};
-use formwork_api::{Client, OperationDetails, RestoreReport};
+use formwork_api::{Client, Operation, OperationDetails, RestoreReport};
 use formwork_client::session::Involvement;
+use formwork_core_model::OperationStatus;
 use formwork_core_model::restore::restore_id;
 use formwork_rules::Backoff;
 use serde_json::{Value, json};
@@ -16,9 +18,31 @@ use serde_json::{Value, json};
 /// The pauses between polls for the start of a restore.
 const BACKOFF: Backoff = Backoff::from_millis(20, 1_000);
 
+/// Fetches an operation that has ended, and gives `report` its document. After a failure, it follows the restore and lists
+/// the unfinished rotations. Returns `None` if the user leaves earlier.
+pub(super) async fn fetch_ended(
+    session: &Session,
+    id: &str,
+    outcomes: &mut Outcomes,
+    is_machine: bool,
+    report: &mut ApplyReport,
+) -> Result<Option<Operation>, CommandError> {
+    let ended = session.client().get_operation(id).await?;
+    let mut document = if is_machine { json!(ended.operation) } else { Value::Null };
+    // With `--on-failure restore`, a second operation undoes the failed one. Follow that too.
+    if ended.operation.status != OperationStatus::Succeeded
+        && Box::pin(follow(session, id, outcomes, is_machine.then_some(&mut document))).await?.is_some()
+    {
+        return Ok(None);
+    }
+    Box::pin(unfinished_rotation::report(session, &ended)).await;
+    report.set_document(document);
+    Ok(Some(ended))
+}
+
 /// Waits for the restore of a failed apply, if it has one. The report is added to the `document` of machine output, or else
 /// printed, and the apply's `outcomes` are read again. Returns an exit code only if the user leaves earlier.
-pub(super) async fn follow(
+async fn follow(
     session: &Session,
     apply: &str,
     outcomes: &mut Outcomes,

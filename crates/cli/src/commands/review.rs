@@ -511,22 +511,12 @@ pub(super) async fn follow_applied(
     let followed =
         follow_to_end(session, operation, Some(NextStep::Replan(&again)), &report.labels()).await?;
     let Some(mut outcomes) = followed else { return Ok(Exit::Interrupted) };
-    let apply = operation;
-    let ended = session.client().get_operation(apply).await?;
-    let Operation { operation, formation_id, .. } = &ended;
-    let mut document = json!(operation);
-    let for_machine = (id.output.output_consumer == args::Consumer::Machine).then_some(&mut document);
-    // With `--on-failure restore`, a second operation undoes the failed one. Follow that too.
-    if operation.status != OperationStatus::Succeeded
-        && let Some(exit) =
-            Box::pin(super::restore::follow(session, apply, &mut outcomes, for_machine)).await?
-    {
-        return Ok(exit);
-    }
-    Box::pin(super::unfinished_rotation::report(session, &ended)).await;
-    report.set_document(document);
+    let is_machine = id.output.output_consumer == args::Consumer::Machine;
+    let ended =
+        super::restore::fetch_ended(session, operation, &mut outcomes, is_machine, &mut report).await?;
+    let Some(Operation { operation, formation_id, .. }) = &ended else { return Ok(Exit::Interrupted) };
     if operation.status == OperationStatus::Succeeded
-        && id.output.output_consumer == args::Consumer::Human
+        && !is_machine
         && matches!(review.command.as_str(), "apply" | "rollback")
     {
         let outputs = if formwork_forma::is_forma_stack(&StackId::from(formation_id.as_str())) {

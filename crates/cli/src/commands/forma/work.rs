@@ -664,21 +664,8 @@ impl<'a> PlanWorkflow<'a> {
             self.print_outputs(session, request, &stacks, None).await;
             return Ok(report.settle(session, &outcomes));
         }
-        let id = operation;
-        let ended = session.client().get_operation(id).await?;
-        let Operation { operation, formation_id, .. } = &ended;
-        let mut document =
-            if machine { serde_json::to_value(operation).unwrap_or_default() } else { Value::Null };
-        // With `--on-failure restore`, a second operation undoes the failed one. Follow that too.
-        if operation.status != OperationStatus::Succeeded
-            && let Some(exit) =
-                Box::pin(restore::follow(session, id, &mut outcomes, machine.then_some(&mut document)))
-                    .await?
-        {
-            return Ok(exit);
-        }
-        Box::pin(crate::commands::unfinished_rotation::report(session, &ended)).await;
-        report.set_document(document);
+        let ended = restore::fetch_ended(session, operation, &mut outcomes, machine, report).await?;
+        let Some(Operation { operation, formation_id, .. }) = &ended else { return Ok(Exit::Interrupted) };
         if operation.status == OperationStatus::Succeeded {
             self.print_outputs(session, request, &stacks, Some(formation_id)).await;
         }
