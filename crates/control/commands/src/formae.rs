@@ -36,7 +36,7 @@ pub trait RestoreOnFailure: Send + Sync {
     fn attend_started(self: Arc<Self>, applied: &AppliedForma);
 }
 
-/// Checks, plans, applies and destroys formae.
+/// Checks, plans, applies and destroys formae, shows and edits the state of their stacks, and resolves their outputs.
 pub struct Formae {
     pub(crate) services: Arc<Services>,
     pub(crate) authoriser: Arc<Authoriser>,
@@ -57,30 +57,6 @@ impl Formae {
             services: services.clone(),
             authoriser: authoriser.clone(),
             restorer,
-            planner: planner.clone(),
-            pipeline: pipeline.clone(),
-        }
-    }
-}
-
-/// Shows and edits the state of forma stacks, and resolves their outputs.
-pub struct State {
-    pub(crate) services: Arc<Services>,
-    pub(crate) authoriser: Arc<Authoriser>,
-    pub(crate) planner: Arc<FormaPlanner>,
-    pub(crate) pipeline: Arc<Pipeline>,
-}
-
-impl State {
-    pub fn new(
-        services: &Arc<Services>,
-        authoriser: &Arc<Authoriser>,
-        planner: &Arc<FormaPlanner>,
-        pipeline: &Arc<Pipeline>,
-    ) -> Self {
-        Self {
-            services: services.clone(),
-            authoriser: authoriser.clone(),
             planner: planner.clone(),
             pipeline: pipeline.clone(),
         }

@@ -199,12 +199,12 @@ impl Reviews {
                 )
             }
             Proposal::Move(request) => {
-                let planned = self.state.move_for(principal, &request, Intent::Review).await?.planned;
+                let planned = self.formae.move_for(principal, &request, Intent::Review).await?.planned;
                 let MoveResource { source, destination, options, .. } = request;
                 (planned, Request::Move { source, destination, origin: Origin::from_options(&options) })
             }
             Proposal::Forget(request) => {
-                let planned = self.state.forget_for(principal, &request, Intent::Review).await?.planned;
+                let planned = self.formae.forget_for(principal, &request, Intent::Review).await?.planned;
                 (
                     planned,
                     Request::Forget {
@@ -354,7 +354,7 @@ impl Reviews {
                     simulate: false,
                     options: origin.restored(options),
                 };
-                self.state.move_resource(principal, &request).await?;
+                self.formae.move_resource(principal, &request).await?;
             }
             Request::Forget { resources, origin } => {
                 let request = ForgetResources {
@@ -363,7 +363,7 @@ impl Reviews {
                     simulate: false,
                     options: origin.restored(options),
                 };
-                self.state.forget_resources(principal, &request).await?;
+                self.formae.forget_resources(principal, &request).await?;
             }
             Request::RollBack(saved) => {
                 self.formae.roll_back(principal, &saved.into_request(project, options)).await?;

@@ -1,7 +1,7 @@
 //! `state show CALL/ADDRESS`: shows one object of a group.
 
 use super::{NamedObjects, StateObject};
-use crate::formae::State;
+use crate::formae::Formae;
 use crate::state::{ListedRow, StateEntry, entry};
 use formwork_access::authorise;
 use formwork_access::stacks::{PLAN, stack_request};
@@ -17,7 +17,7 @@ use formwork_services::types::catalog::TypeCatalog;
 /// The most addresses that an error lists.
 const MAX_LISTED: usize = 10;
 
-impl State {
+impl Formae {
     /// If the last run of a group failed, fills its row with the objects in its plugin's state, which the response to such
     /// a run lacks.
     ///
