@@ -141,7 +141,7 @@ impl Formae {
                     reference,
                 ));
             }
-            let operand = |reference: &Ref| match fetched.iter().find(|(_, source)| source == reference) {
+            let operand = |reference: &Ref| match fetched.iter().find(|(_, source)| *source == reference) {
                 Some((value, _)) => Operand::Known(value.expose().clone()),
                 None => shown(&rows, reference),
             };

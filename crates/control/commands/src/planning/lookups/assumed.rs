@@ -289,7 +289,8 @@ fn declared_reads(forma: &Forma, plan: &Plan, steps: &[&Step], take_over: bool) 
     }
     let mut reads = Vec::new();
     for source in sources.into_iter().filter_map(declaration) {
-        let to_source: Vec<&Ref> = used.iter().filter(|reference| refers_to(reference, source)).collect();
+        let to_source: Vec<&Ref> =
+            used.iter().copied().filter(|reference| refers_to(reference, source)).collect();
         if to_source.is_empty() {
             continue;
         }

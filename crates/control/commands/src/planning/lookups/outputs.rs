@@ -137,7 +137,7 @@ pub(super) async fn stack_outputs(
                 return Err(unavailable());
             }
             if *stack.name != **label {
-                cross_stack_references.push(wire::write_value(&Expr::Leaf(ExprLeaf::Ref(reference))));
+                cross_stack_references.push(wire::write_value(&Expr::Leaf(ExprLeaf::Ref(reference.clone()))));
             }
         }
         if doc.unconfirmed_outputs.contains(name) {

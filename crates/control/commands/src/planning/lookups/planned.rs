@@ -38,7 +38,12 @@ pub(crate) fn watched_references(forma: &Forma) -> Vec<Ref> {
         return Vec::new();
     }
     let public = forma.all_outputs().filter(|output| !is_secret(output.value));
-    public.map(|output| output.value).chain(forma.root_inputs.values()).flat_map(references).collect()
+    public
+        .map(|output| output.value)
+        .chain(forma.root_inputs.values())
+        .flat_map(references_in)
+        .cloned()
+        .collect()
 }
 
 /// The stacks whose outputs a forma decides.

@@ -51,7 +51,7 @@ pub(crate) fn confirm(id: &StackId, doc: &mut StackDoc, ending: &Ending<'_>) -> 
         let old = published.and_then(|stored| public_declaration(stored, project));
         // A literal, a secret or a removal says something about the stack as a whole.
         let needs_whole_stack = new.as_ref().is_none_or(|new| !changes_only_references(old.as_ref(), new));
-        let is_applied = new.iter().flat_map(references).all(|reference| is_applied(&reference, ending));
+        let is_applied = new.iter().flat_map(references_in).all(|reference| is_applied(reference, ending));
         if !is_applied || needs_whole_stack && !ending.has_finished(id) {
             continue;
         }

@@ -115,7 +115,7 @@ impl DeclaredOutputs {
         project: &ProjectId,
         rows: &mut StackRows,
     ) -> Result<(), ControlError> {
-        let all: Vec<Ref> = self.0.values().flatten().flat_map(references).collect();
+        let all: Vec<Ref> = self.0.values().flatten().flat_map(references_in).cloned().collect();
         for reference in all {
             if let RefTarget::Resource { stack: Some(stack), .. } = &reference.to {
                 load_stack(reader, project, &stack.name, rows).await?;
