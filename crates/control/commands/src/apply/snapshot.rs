@@ -264,7 +264,8 @@ impl Positions {
             if let ExprLeaf::Once(inner) = leaf {
                 return Ok(Some(self.expression(stack, inner)));
             }
-            let operands = leaf.references().into_iter().flat_map(|reference| self.operand(stack, reference));
+            let operands =
+                leaf.references().into_iter().filter_map(|reference| self.operand(stack, reference));
             Ok(Some(Tree::Leaf(Operands(operands.collect()))))
         });
         expression.unwrap_or_default()

@@ -134,12 +134,10 @@ impl Formae {
 
             let mut fetched = Vec::new();
             for reference in hidden {
-                let row = row_of(&rows, &reference)
+                let row = row_of(&rows, reference)
                     .ok_or_else(|| unavailable(&format!("`{reference}` does not exist")))?;
-                fetched.push((
-                    self.pipeline.observer.reveal(caller, project, row, &reference).await?,
-                    reference,
-                ));
+                fetched
+                    .push((self.pipeline.observer.reveal(caller, project, row, reference).await?, reference));
             }
             let operand = |reference: &Ref| match fetched.iter().find(|(_, source)| *source == reference) {
                 Some((value, _)) => Operand::Known(value.expose().clone()),
