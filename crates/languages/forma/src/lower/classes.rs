@@ -2,11 +2,10 @@
 //! the provider; `@formae` computes it.
 
 use super::Stop;
+use super::read::{exported, flag_at, text_at, view_at};
 use crate::TypeSchema;
-use crate::extract::{FieldHint, Schema};
 use formwork_core_model::{PathPattern, TypeName};
-use indexmap::IndexMap;
-use pkl_core::{ClassHandle, DetailedSession, Handle, View, from_tree};
+use pkl_core::{ClassHandle, DetailedSession, Handle, View};
 use std::cell::RefCell;
 use std::collections::HashMap;
 use std::rc::Rc;
@@ -173,7 +172,7 @@ impl Classes {
         let of = session.class_value(class);
         let value = session.call_method(catalog, "plan", &[of])?;
         let taken_options = match session.find_property(value, "takenOptions")? {
-            Some(names) => from_tree(&session.export(names)?).map_err(Stop::shape("takenOptions"))?,
+            Some(names) => exported(session, names, "takenOptions")?,
             // A project's older copy of the `formae` package has no such options.
             None => ["dependsOn", "ignoreChanges", "formwork"].map(str::to_owned).into(),
         };
@@ -193,20 +192,18 @@ impl Classes {
             return Ok(Arc::clone(schema));
         }
         let plan = self.plan(session, class)?;
-        let type_name = session.property(plan.value, "typeName")?;
+        let type_name = text_at(session, plan.value, "typeName")?;
         let schema = session.property(plan.value, "schema")?;
         let member_hints = session.property(schema, "memberHints")?;
-        let exported: Schema = from_tree(&session.export(schema)?).map_err(Stop::shape("Schema"))?;
-        let member_hints: IndexMap<String, FieldHint> =
-            from_tree(&session.export(member_hints)?).map_err(Stop::shape("memberHints"))?;
+
         let not_secret = session.property(schema, "notSecret")?;
-        let not_secret = from_tree(&session.export(not_secret)?).map_err(Stop::shape("notSecret"))?;
+
         let names = plan.fields.iter().map(|field| (Arc::clone(&field.key), Arc::clone(&field.name)));
         let schema = Arc::new(TypeSchema {
-            type_name: TypeName::from(crate::platform::type_name(&text(session, type_name)?)),
-            schema: exported,
-            member_hints,
-            not_secret,
+            type_name: TypeName::from(crate::platform::type_name(&type_name)),
+            schema: exported(session, schema, "Schema")?,
+            member_hints: exported(session, member_hints, "memberHints")?,
+            not_secret: exported(session, not_secret, "notSecret")?,
             names: names.collect(),
         });
         self.schemas.insert(class, Arc::clone(&schema));
@@ -234,8 +231,7 @@ impl FormaeClasses {
         // A project's older copy of the `formae` package has no sources.
         let source = session.has_property(classes, SOURCE.0).then_some(SOURCE);
         let mut class = |name: &str| -> Result<ClassHandle, Stop> {
-            let value = session.property(classes, name)?;
-            match session.view(value)? {
+            match view_at(session, classes, name)? {
                 View::Class(class) => Ok(class),
                 _ => Err(Stop::unexpected("classes")),
             }
@@ -247,44 +243,29 @@ impl FormaeClasses {
 
 /// Reads the fields of a plan's Pkl object.
 fn fields(session: &mut DetailedSession<'_, '_>, plan: Handle) -> Result<Vec<Field>, Stop> {
-    let fields = session.property(plan, "fields")?;
-    let View::Items(fields) = session.view(fields)? else { return Err(Stop::unexpected("fields")) };
+    let View::Items(fields) = view_at(session, plan, "fields")? else {
+        return Err(Stop::unexpected("fields"));
+    };
     fields.into_iter().map(|field| self::field(session, field)).collect()
 }
 
 /// Reads one field of a plan, with its hint.
 fn field(session: &mut DetailedSession<'_, '_>, field: Handle) -> Result<Field, Stop> {
-    let name = session.property(field, "name")?;
-    let key = session.property(field, "key")?;
     let hint = session.property(field, "hint")?;
     let transformation = session.property(hint, "outputTransformation")?;
     let shaping = match session.view(transformation)? {
         View::Null => None,
         _ => Some(Shaping { transformation, condition: session.property(hint, "outputCondition")? }),
     };
-    let takes_resources =
-        session.find_property(field, "takesResources")?.is_some() && flag(session, field, "takesResources")?;
+    let takes_resources = session.find_property(field, "takesResources")?.is_some()
+        && flag_at(session, field, "takesResources")?;
     Ok(Field {
-        name: text(session, name)?,
-        key: text(session, key)?,
-        opaque: flag(session, hint, "opaque")?,
-        required: flag(session, hint, "required")?,
+        name: text_at(session, field, "name")?,
+        key: text_at(session, field, "key")?,
+        opaque: flag_at(session, hint, "opaque")?,
+        required: flag_at(session, hint, "required")?,
         takes_resources: shaping.is_none() && takes_resources,
         shaping,
         hint,
     })
-}
-
-/// Whether the property `name` of an object is `true`.
-fn flag(session: &mut DetailedSession<'_, '_>, hint: Handle, name: &str) -> Result<bool, Stop> {
-    let value = session.property(hint, name)?;
-    Ok(matches!(session.view(value)?, View::Bool(true)))
-}
-
-/// Reads a value that must be a string.
-pub(super) fn text(session: &mut DetailedSession<'_, '_>, value: Handle) -> Result<Arc<str>, Stop> {
-    match session.view(value)? {
-        View::String(text) => Ok(text),
-        _ => Err(Stop::unexpected("a string")),
-    }
 }

@@ -1,7 +1,8 @@
 //! The order in which a forma is read, and the dispatch on each item that it lists.
 
-use super::classes::{ClassRole, Classes, text};
+use super::classes::{ClassRole, Classes};
 use super::hints::{DOCUMENT_MARK, Hints, WATCHED};
+use super::read::{flag_at, string, text_at, view_at};
 use super::sources::Sources;
 use super::values::ValueLocation;
 use super::{CONTENTS, FormaError, FormaRequest, Nodes, Stop, Walk, node, properties_of};
@@ -66,8 +67,7 @@ impl<'w, 's, 'ir> Walk<'w, 's, 'ir> {
         let properties = properties_of(self.session, self.contents)?;
         let mut forma = Forma { description, properties, ..Forma::default() };
         let mut resources = Vec::new();
-        let listing = self.session.property(self.contents, "listing")?;
-        let View::Object(listing) = self.session.view(listing)? else {
+        let View::Object(listing) = view_at(self.session, self.contents, "listing")? else {
             return Err(Stop::unexpected("forma"));
         };
         for member in &listing.members {
@@ -80,8 +80,8 @@ impl<'w, 's, 'ir> Walk<'w, 's, 'ir> {
         }
         self.has_failed_item = self.found.has_errors();
         if !self.has_failed_item {
-            self.default_stack = self.default("defaultStack")?;
-            self.default_target = self.default("defaultTarget")?;
+            self.default_stack = string(view_at(self.session, self.contents, "defaultStack")?);
+            self.default_target = string(view_at(self.session, self.contents, "defaultTarget")?);
         }
         let mut classes: Vec<ClassHandle> = Vec::new();
         let mut seen = HashSet::new();
@@ -133,14 +133,16 @@ impl<'w, 's, 'ir> Walk<'w, 's, 'ir> {
                 let stack = self.stack(value, span, forma.stacks.len());
                 forma.stacks.extend(self.recovered(stack, span)?);
             }
-            ClassRole::Target => self.add_pending_target(value, span, forma)?,
+            ClassRole::Target => {
+                let target = self.target(value, span, forma.targets.len());
+                forma.targets.extend(self.recovered(target, span)?);
+            }
             ClassRole::Policy => {
                 let policy = self.policy(value, span, forma.policies.len());
                 forma.policies.extend(self.recovered(policy, span)?.flatten());
             }
             meaning @ (ClassRole::StackReference | ClassRole::TargetReference) => {
-                let label = self.session.property(value, "label")?;
-                let View::String(label) = self.session.view(label)? else {
+                let View::String(label) = view_at(self.session, value, "label")? else {
                     self.report(span, ErrorCode::InvalidValue, "This reference has no label");
                     return Ok(());
                 };
@@ -163,21 +165,8 @@ impl<'w, 's, 'ir> Walk<'w, 's, 'ir> {
         if matches!(self.session.view(description)?, View::Null) {
             return Ok(None);
         }
-        let said = self.session.property(description, "text")?;
-        let confirm = self.session.property(description, "confirm")?;
-        Ok(Some(Description {
-            text: text(self.session, said)?.as_ref().to_owned(),
-            confirm: matches!(self.session.view(confirm)?, View::Bool(true)),
-        }))
-    }
-
-    /// Reads the label in `defaultStack` or `defaultTarget`.
-    fn default(&mut self, name: &'static str) -> Result<Option<Arc<str>>, Stop> {
-        let label = self.session.property(self.contents, name)?;
-        Ok(match self.session.view(label)? {
-            View::String(label) => Some(label),
-            _ => None,
-        })
+        let text = text_at(self.session, description, "text")?.to_string();
+        Ok(Some(Description { text, confirm: flag_at(self.session, description, "confirm")? }))
     }
 
     /// Reads a value that holds only plain data.

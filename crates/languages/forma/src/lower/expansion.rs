@@ -1,6 +1,6 @@
 //! Reads the sources of a forma, and has the host expand each into resources.
 
-use super::classes::text;
+use super::read::{text, text_at};
 use super::shared::Member;
 use super::values::{self, Lowered, ValueLocation};
 use super::{ResourceHead, Stop, Walk, node};
@@ -15,7 +15,7 @@ use formwork_forma_model::expansion::{
 use formwork_forma_model::observers::{Completeness, Observations, Observer};
 use formwork_forma_model::references::Envelope;
 use indexmap::IndexMap;
-use pkl_core::{Handle, View};
+use pkl_core::Handle;
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
 use std::convert::Infallible;
@@ -278,10 +278,8 @@ impl Walk<'_, '_, '_> {
         forma: &Forma,
         heads: &[ResourceHead],
     ) -> Result<Option<ListedSource>, Stop> {
-        let label = self.session.property(value, "label")?;
-        let label = text(self.session, label)?;
-        let renderer = self.session.property(value, "renderer")?;
-        let renderer = text(self.session, renderer)?;
+        let label = text_at(self.session, value, "label")?;
+        let renderer = text_at(self.session, value, "renderer")?;
         let stack = self.label_of(value, "stack")?.or_else(|| self.default_stack.clone());
         let namespace = self.session.find_property(value, "targetNamespace")?;
         let namespace = namespace.map(|namespace| text(self.session, namespace)).transpose()?;
@@ -364,7 +362,7 @@ impl Walk<'_, '_, '_> {
         for name in identifier.split('.') {
             value = self.session.find_property(value, name).ok()??;
         }
-        if let Ok(View::String(name)) = self.session.view(value) { Some(name) } else { None }
+        text(self.session, value).ok()
     }
 
     /// Adds the resources of the sources to the forma, and each shared object only once.

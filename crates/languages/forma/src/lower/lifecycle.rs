@@ -1,7 +1,8 @@
 //! Reads a resource's `dependsOn` and `ignoreChanges`.
 
-use super::classes::{ClassRole, text};
+use super::classes::ClassRole;
 use super::options::OPTIONS;
+use super::read::{string, text};
 use super::values::{Lowered, ValueLocation};
 use super::{Stop, Walk, node};
 use formwork_core_model::{
@@ -179,8 +180,8 @@ impl Walk<'_, '_, '_> {
     }
 
     /// Reads a property if it exists and is a string.
-    fn optional_text(&mut self, object: Handle, name: &str) -> Result<Option<Arc<str>>, Stop> {
-        Ok(if let View::String(text) = self.optional(object, name)? { Some(text) } else { None })
+    pub(super) fn optional_text(&mut self, object: Handle, name: &str) -> Result<Option<Arc<str>>, Stop> {
+        self.optional(object, name).map(string)
     }
 
     /// A path with the provider's keys. Returns `None`, after reporting it, if the class does not have it.

@@ -16,6 +16,7 @@ mod leaks;
 mod lifecycle;
 mod options;
 mod outputs;
+mod read;
 mod references;
 mod report;
 mod resources;
@@ -42,7 +43,6 @@ use formwork_forma_model::conceal::concealed;
 use indexmap::IndexMap;
 use pkl_core::{
     ClassHandle, DeserializeError, DetailedError, DetailedSession, Evaluator, Handle, ModuleSource, View,
-    from_tree,
 };
 use sources::Sources;
 use std::collections::{HashMap, HashSet};
@@ -170,11 +170,6 @@ impl Stop {
     fn unexpected(what: &'static str) -> Self {
         Self::Refused(FormaError::Vocabulary { what, source: None })
     }
-
-    /// Maps a failure to deserialise a part of `@formae` to an error.
-    fn shape(what: &'static str) -> impl FnOnce(DeserializeError) -> Self {
-        move |source| Self::Refused(FormaError::Vocabulary { what, source: Some(source) })
-    }
 }
 
 /// A resource after the first pass, whose properties have not been read yet.
@@ -267,7 +262,7 @@ fn properties_of(
     let rendered = session.property(contents, "renderedProperties")?;
     match session.view(rendered)? {
         View::Null => Ok(IndexMap::new()),
-        _ => from_tree(&session.export(rendered)?).map_err(Stop::shape("properties")),
+        _ => read::exported(session, rendered, "properties"),
     }
 }
 

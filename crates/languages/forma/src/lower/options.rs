@@ -55,10 +55,7 @@ impl Walk<'_, '_, '_> {
         if !matches!(self.session.view(options)?, View::Object(_)) {
             return Ok(ResourceOptions::default());
         }
-        let import_id = match self.optional(options, "importId")? {
-            View::String(id) => Some(NativeId::new(&*id)),
-            _ => None,
-        };
+        let import_id = self.optional_text(options, "importId")?.map(NativeId::new);
         let import_node = self.own_node(options, "importId");
         let holds_only_secret = self.secret_holders(options)?;
         Ok(ResourceOptions {

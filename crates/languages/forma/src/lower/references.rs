@@ -1,46 +1,26 @@
 //! Reads a `formae.Resolvable` as a reference.
 
+use super::read::{string, view_at};
 use super::{Stop, Walk};
 use formwork_core_model::{ErrorCode, Ref, Span};
 use formwork_forma_model::references::Envelope;
-use pkl_core::{DetailedError, Handle, View};
-use std::sync::Arc;
+use pkl_core::Handle;
 
 impl Walk<'_, '_, '_> {
     /// Reads a reference. Returns `None`, after reporting it, if it is invalid.
     pub(super) fn reference(&mut self, value: Handle, span: Span) -> Result<Option<Ref>, Stop> {
-        let json_path = self.session.find_property(value, "jsonPath")?;
-        let mut optional = |value: Handle| -> Result<Option<Arc<str>>, Stop> {
-            Ok(match self.session.view(value)? {
-                View::String(text) => Some(text),
-                _ => None,
-            })
-        };
-        let json = json_path.map(&mut optional).transpose()?.flatten();
-        let [label, type_name, stack, property, visibility] =
-            ["label", "type", "stack", "property", "visibility"]
-                .map(|name| self.session.property(value, name));
-        let mut text = |value: Result<Handle, DetailedError>| -> Result<Option<Arc<str>>, Stop> {
-            Ok(match self.session.view(value?)? {
-                View::String(text) => Some(text),
-                _ => None,
-            })
-        };
+        let json = self.optional_text(value, "jsonPath")?;
+        let mut text = |name| view_at(self.session, value, name).map(string);
         let envelope = Envelope {
-            label: text(label)?,
-            type_name: text(type_name)?,
-            stack: text(stack)?,
-            property: text(property)?,
+            label: text("label")?,
+            type_name: text("type")?,
+            stack: text("stack")?,
+            property: text("property")?,
             json,
-            is_opaque: text(visibility)?.as_deref() == Some("Opaque"),
+            is_opaque: text("visibility")?.as_deref() == Some("Opaque"),
         };
-        match self.resolve_envelope(envelope) {
-            Ok(reference) => Ok(Some(reference)),
-            Err(message) => {
-                self.report(span, ErrorCode::UnknownReference, message);
-                Ok(None)
-            }
-        }
+        let resolved = self.resolve_envelope(envelope);
+        Ok(resolved.map_err(|message| self.report(span, ErrorCode::UnknownReference, message)).ok())
     }
 
     /// Resolves a reference. If it names no stack, uses the stack of its resource in this forma.

@@ -1,7 +1,7 @@
 //! Reads resources in two passes: first the type, label, stack and target of each, then the properties.
 
-use super::classes::text;
 use super::options::{OPTIONS, ResourceOptions};
+use super::read::{string, text_at, view_at};
 use super::values::{self, Lowered, ValueLocation};
 use super::{ResourceHead, Stop, Walk, children};
 use crate::{Forma, Resource};
@@ -43,8 +43,7 @@ impl Walk<'_, '_, '_> {
         forma: &Forma,
     ) -> Result<ResourceHead, Stop> {
         let schema = self.classes.schema(self.session, class)?;
-        let label = self.session.property(value, "label")?;
-        let label = text(self.session, label)?;
+        let label = text_at(self.session, value, "label")?;
         let stack = self.label_of(value, "stack")?;
         let target = self.label_of(value, "target")?;
         // Platform resources and generators have no target, which the empty label stands for.
@@ -66,11 +65,7 @@ impl Walk<'_, '_, '_> {
         if matches!(self.session.view(reference)?, View::Null) {
             return Ok(None);
         }
-        let label = self.session.property(reference, "label")?;
-        Ok(match self.session.view(label)? {
-            View::String(label) => Some(label),
-            _ => None,
-        })
+        view_at(self.session, reference, "label").map(string)
     }
 
     /// The second pass: reads a resource. Returns `None`, after reporting it, if it has no stack or no target.
@@ -103,21 +98,13 @@ impl Walk<'_, '_, '_> {
         let lifecycle = self.lifecycle(found.value, found.class, found.span);
         let (lifecycle, dependencies) = self.recovered(lifecycle, found.span)?.unwrap_or_default();
         nodes.extend(dependencies.map(|own| ("DependsOn", own)));
-        let group = self.session.property(found.value, "group");
-        let group = self.evaluated(group, found.span)?;
-        let alias = self.session.property(found.value, "alias");
-        let alias = self.evaluated(alias, found.span)?;
-        let order = self.session.property(found.value, "replaceOrder");
-        let order = self.evaluated(order, found.span)?;
-        let mut optional = |value: Option<Handle>| -> Result<Option<Arc<str>>, Stop> {
-            Ok(match value.map(|value| self.session.view(value)).transpose()? {
-                Some(View::String(text)) => Some(text),
-                _ => None,
-            })
+        let mut optional = |name| -> Result<Option<Arc<str>>, Stop> {
+            let value = view_at(self.session, found.value, name);
+            Ok(self.recovered(value, found.span)?.and_then(string))
         };
-        let group = optional(group)?;
-        let alias = optional(alias)?;
-        let order = optional(order)?;
+        let group = optional("group")?;
+        let alias = optional("alias")?;
+        let order = optional("replaceOrder")?;
         let stack = found.stack.clone().or_else(|| self.default_stack.clone());
         let target = found.target.clone().or_else(|| self.default_target.clone());
         self.nodes.resources.push(SourceNode { span: found.span, key: None, children: children(nodes) });

@@ -1,6 +1,6 @@
 //! Reads stacks and named policies.
 
-use super::classes::text;
+use super::read::{string, text_at, view_at};
 use super::{Stop, Walk, children, node};
 use crate::{Policy, Stack};
 use formwork_core_model::{ErrorCode, Path, SourceNode, Span};
@@ -13,25 +13,18 @@ pub(super) const MEMBERS: [(&str, &str); 4] =
 impl Walk<'_, '_, '_> {
     /// Reads a stack without its outputs, which are read once the resources are known.
     pub(super) fn stack(&mut self, value: Handle, span: Span, index: usize) -> Result<Stack, Stop> {
-        let label = self.session.property(value, "label")?;
-        let description = self.session.property(value, "description")?;
-        let policies = self.session.property(value, "Policies")?;
-        let policies = match self.session.view(policies)? {
+        let label = text_at(self.session, value, "label")?;
+        let description = string(view_at(self.session, value, "description")?);
+        let policies = match view_at(self.session, value, "Policies")? {
             View::Items(policies) => {
                 Some(policies.into_iter().map(|policy| self.json(policy)).collect::<Result<_, _>>()?)
             }
             _ => None,
         };
         let stack = Stack {
-            label: text(self.session, label)?,
-            alias: match self.optional(value, "alias")? {
-                View::String(alias) => Some(alias),
-                _ => None,
-            },
-            description: match self.session.view(description)? {
-                View::String(text) => Some(text.as_ref().to_owned()),
-                _ => None,
-            },
+            label,
+            alias: self.optional_text(value, "alias")?,
+            description: description.as_deref().map(str::to_owned),
             policies,
             safeguards: self.safeguards(value)?,
             outputs: indexmap::IndexMap::new(),
@@ -46,8 +39,7 @@ impl Walk<'_, '_, '_> {
 
     /// Reads a named policy. Returns `None`, after reporting it, if it has no label.
     pub(super) fn policy(&mut self, value: Handle, span: Span, index: usize) -> Result<Option<Policy>, Stop> {
-        let label = self.session.property(value, "label")?;
-        let View::String(label) = self.session.view(label)? else {
+        let View::String(label) = view_at(self.session, value, "label")? else {
             self.report(span, ErrorCode::MissingProperty, "A policy outside of a stack must have a label");
             return Ok(None);
         };

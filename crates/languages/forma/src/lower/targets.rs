@@ -1,50 +1,31 @@
 //! Reads targets in two passes, because their configurations may refer to resources.
 
-use super::classes::text;
+use super::read::{exported, flag_at, text_at};
 use super::values::ValueLocation;
 use super::{Stop, Walk, children, node};
-use crate::extract::ConfigSchema;
 use crate::{Forma, Target};
 use formwork_core_model::{Json, Path, Span};
-use pkl_core::{Handle, View, from_tree};
+use pkl_core::Handle;
 use std::sync::Arc;
 
 impl Walk<'_, '_, '_> {
-    /// The first pass: reads a target without its configuration.
-    pub(super) fn add_pending_target(
-        &mut self,
-        value: Handle,
-        span: Span,
-        forma: &mut Forma,
-    ) -> Result<(), Stop> {
-        let target = self.target(value, span, forma.targets.len());
-        forma.targets.extend(self.recovered(target, span)?);
-        Ok(())
-    }
-
-    /// Reads a target with a null configuration, and queues it for the second pass.
-    fn target(&mut self, value: Handle, span: Span, index: usize) -> Result<Target, Stop> {
-        let label = self.session.property(value, "label")?;
-        let label = text(self.session, label)?;
-        let namespace = self.session.property(value, "namespace")?;
-        let namespace = text(self.session, namespace)?;
-        let discoverable = self.session.property(value, "discoverable")?;
+    /// The first pass: reads a target with a null configuration, and queues it for the second pass.
+    pub(super) fn target(&mut self, value: Handle, span: Span, index: usize) -> Result<Target, Stop> {
+        let label = text_at(self.session, value, "label")?;
+        let namespace = text_at(self.session, value, "namespace")?;
+        let discoverable = flag_at(self.session, value, "discoverable")?;
         let reaping = self.session.property(value, "Reaping")?;
         let schema = self.session.property(value, "ConfigSchema")?;
-        let config_schema: Option<ConfigSchema> =
-            from_tree(&self.session.export(schema)?).map_err(Stop::shape("ConfigSchema"))?;
+
         let target = Target {
             label: label.as_ref().into(),
             namespace,
             config: Json::Null.into(),
-            config_schema,
+            config_schema: exported(self.session, schema, "ConfigSchema")?,
             secret_keys: Vec::new(),
-            discoverable: matches!(self.session.view(discoverable)?, View::Bool(true)),
+            discoverable,
             reaping: Some(self.json(reaping)?).filter(|reaping| !reaping.is_null()),
-            place: match self.optional(value, "place")? {
-                View::String(place) => Some(place.to_string()),
-                _ => None,
-            },
+            place: self.optional_text(value, "place")?.as_deref().map(str::to_owned),
             path: Path::of(["Targets"]).index(index),
         };
         self.nodes.targets.push(node(span));
@@ -77,8 +58,7 @@ impl Walk<'_, '_, '_> {
             forma.targets[index].config = lowered.value;
             if !self.found.has_errors() {
                 let keys = self.session.call_method(self.contents, "secretKeysOf", &[config])?;
-                forma.targets[index].secret_keys =
-                    from_tree(&self.session.export(keys)?).map_err(Stop::shape("secretKeysOf"))?;
+                forma.targets[index].secret_keys = exported(self.session, keys, "secretKeysOf")?;
             }
             self.nodes.targets[index].children = children([("Config", lowered.node)]);
         }

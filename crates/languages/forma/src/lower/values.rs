@@ -1,6 +1,7 @@
 //! Lowers Pkl values: converts them to the form that is sent to providers, each with its source location.
 
-use super::classes::{ClassPlan, ClassRole, Shaping, text};
+use super::classes::{ClassPlan, ClassRole, Shaping};
+use super::read::{text, text_at};
 use super::{Stop, Walk};
 use formwork_core_model::{Children, ErrorCode, Expr, ExprLeaf, Json, Members, Path, SourceNode, Span};
 use formwork_forma_model::{references, secret};
@@ -105,10 +106,7 @@ impl Walk<'_, '_, '_> {
                 }
                 self.object(value, &object, at)?
             }
-            View::Class(_) => {
-                let name = self.session.property(value, "simpleName")?;
-                Lowered::plain(text(self.session, name)?.as_ref(), at.span)
-            }
+            View::Class(_) => Lowered::plain(&*text_at(self.session, value, "simpleName")?, at.span),
             View::Other => {
                 let class = self.session.class_of(value)?;
                 let message = format!("A `{}` can't be sent: convert it to a number or a string", class.name);
@@ -198,8 +196,7 @@ impl Walk<'_, '_, '_> {
             ClassRole::Embedded => self.embedded(value, at.span),
             ClassRole::Value => self.held(value, at),
             ClassRole::Resource => {
-                let label = self.session.property(value, "label")?;
-                let label = text(self.session, label)?;
+                let label = text_at(self.session, value, "label")?;
                 let message =
                     format!("The resource `{label}` is the value of a property: refer to it by `.res`");
                 self.report(at.span, ErrorCode::MisplacedExpression, message);
@@ -435,8 +432,7 @@ impl Walk<'_, '_, '_> {
 
     /// Lowers a string with references.
     fn embedded(&mut self, value: Handle, span: Span) -> Result<Lowered, Stop> {
-        let template = self.session.property(value, "$template")?;
-        let template = text(self.session, template)?;
+        let template = text_at(self.session, value, "$template")?;
         let parts = references::parts(&template, &mut |envelope| self.resolve_envelope(envelope));
         Ok(match parts {
             Ok(value) => {

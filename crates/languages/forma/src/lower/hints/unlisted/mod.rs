@@ -335,9 +335,8 @@ impl Walk<'_, '_, '_> {
             if !matches!(self.role_of(value), Some(ClassRole::Reference)) {
                 continue;
             }
-            let [Some(type_name), Some(label), stack] = ["type", "label", "stack"].map(|name| {
-                if let Ok(View::String(text)) = self.optional(value, name) { Some(text) } else { None }
-            }) else {
+            let texts = ["type", "label", "stack"].map(|name| self.optional_text(value, name).ok().flatten());
+            let [Some(type_name), Some(label), stack] = texts else {
                 continue;
             };
             let is_elsewhere =
