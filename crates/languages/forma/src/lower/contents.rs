@@ -5,7 +5,7 @@ use super::hints::{DOCUMENT_MARK, Hints, WATCHED};
 use super::read::{flag_at, string, text_at, view_at};
 use super::sources::Sources;
 use super::values::ValueLocation;
-use super::{CONTENTS, FormaError, FormaRequest, Nodes, Stop, Walk, node, properties_of};
+use super::{FormaRequest, Nodes, Stop, Walk, contents_of, node, properties_of};
 use crate::{Description, Forma, Named};
 use formwork_core_model::{Diagnostics, ErrorCode, Json, Path, SourceMap, Span};
 use pkl_core::{ClassHandle, DetailedSession, Handle, View};
@@ -21,10 +21,7 @@ impl<'w, 's, 'ir> Walk<'w, 's, 'ir> {
         let leaks = super::leaks::Leaks::default();
         // The guard and the watch below must be installed before the forma's values are evaluated.
         session.guard_strings(Box::new(leaks.clone()));
-        let root = session.module();
-        let Some(contents) = session.find_property(root, CONTENTS)? else {
-            return Err(Stop::Refused(FormaError::NotAForma));
-        };
+        let contents = contents_of(session)?;
         session.watch(&[WATCHED.as_slice(), &[DOCUMENT_MARK]].concat());
         let classes = Classes::new(session, contents)?;
         let mut walk = Self {
@@ -73,7 +70,7 @@ impl<'w, 's, 'ir> Walk<'w, 's, 'ir> {
         for member in &listing.members {
             let span = member.place.and_then(|code| self.sources.own(self.session, code)).unwrap_or_default();
             let value = self.session.value_of(member);
-            let Some(value) = self.evaluated(value, span)? else { continue };
+            let Some(value) = self.recovered(value, span)? else { continue };
             let span = self.declared_at(value, span);
             self.hints.listed.push((value, span));
             self.item(value, span, &mut forma, &mut resources)?;

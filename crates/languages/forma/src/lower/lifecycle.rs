@@ -152,7 +152,7 @@ impl Walk<'_, '_, '_> {
                     let own = code.and_then(|code| self.sources.own(self.session, code));
                     let span = own.unwrap_or(span);
                     let item = self.session.value_of(member);
-                    parts.extend(self.evaluated(item, span)?.map(|item| (item, span)));
+                    parts.extend(self.recovered(item, span)?.map(|item| (item, span)));
                 }
             }
             _ => into.push((value, span)),

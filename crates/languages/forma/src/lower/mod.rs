@@ -119,12 +119,7 @@ pub(crate) fn evaluate_partly(
     evaluator: &Evaluator,
     request: &FormaRequest<'_>,
 ) -> Result<(Forma, Diagnostics), FormaError> {
-    let lowered = evaluator.detailed_session(request.module, |session| match Walk::run(session, request) {
-        Ok(lowered) => Ok(Ok(lowered)),
-        Err(Stop::Evaluate(error)) => Err(*error),
-        Err(Stop::Refused(error)) => Ok(Err(error)),
-    });
-    lowered.map_err(|error| FormaError::Evaluate(Box::new(error)))?
+    in_session(evaluator, request.module, |session| Walk::run(session, request))
 }
 
 /// Returns the properties that can be passed on the command line, by name, without evaluating the rest of the
@@ -136,22 +131,30 @@ pub fn properties(
     evaluator: &Evaluator,
     module: &ModuleSource,
 ) -> Result<IndexMap<Arc<str>, Json>, FormaError> {
-    let read = evaluator.detailed_session(module, |session| {
-        let root = session.module();
-        let Some(contents) = session.find_property(root, CONTENTS)? else {
-            return Ok(Err(FormaError::NotAForma));
-        };
-        match properties_of(session, contents) {
-            Ok(properties) => Ok(Ok(properties)),
-            Err(Stop::Evaluate(error)) => Err(*error),
-            Err(Stop::Refused(error)) => Ok(Err(error)),
-        }
+    in_session(evaluator, module, |session| {
+        let contents = contents_of(session)?;
+        properties_of(session, contents)
+    })
+}
+
+/// Evaluates a module, and reads from it.
+fn in_session<T: Send>(
+    evaluator: &Evaluator,
+    module: &ModuleSource,
+    read: impl FnOnce(&mut DetailedSession<'_, '_>) -> Result<T, Stop> + Send,
+) -> Result<T, FormaError> {
+    let read = evaluator.detailed_session(module, |session| match read(session) {
+        Ok(value) => Ok(Ok(value)),
+        Err(Stop::Evaluate(error)) => Err(*error),
+        Err(Stop::Refused(error)) => Ok(Err(error)),
     });
     read.map_err(|error| FormaError::Evaluate(Box::new(error)))?
 }
 
 /// The property through which `forma.pkl` exposes its contents to the host.
-const CONTENTS: &str = "$contents";
+fn contents_of(session: &mut DetailedSession<'_, '_>) -> Result<Handle, Stop> {
+    session.find_property(session.module(), "$contents")?.ok_or(Stop::Refused(FormaError::NotAForma))
+}
 
 /// Why a walk ends early.
 enum Stop {

@@ -57,7 +57,7 @@ impl Walk<'_, '_, '_> {
     fn outputs_block(&mut self, holder: Handle, span: Span) -> Result<Option<Lowered>, Stop> {
         let nothing = || Some(object(Vec::new(), span));
         let outputs = self.session.find_property(holder, "outputs");
-        let Some(outputs) = self.evaluated(outputs, span)? else { return Ok(nothing()) };
+        let Some(outputs) = self.recovered(outputs, span)? else { return Ok(nothing()) };
         let Some(outputs) = outputs else { return Ok(None) };
         let has_names = match self.session.view(outputs)? {
             View::Null => return Ok(None),

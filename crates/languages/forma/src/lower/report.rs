@@ -18,20 +18,12 @@ const MAX_NOTES: usize = 6;
 impl Walk<'_, '_, '_> {
     /// Returns an evaluation's result, or reports its error and returns `None`. An exceeded limit stops the
     /// walk.
-    pub(super) fn evaluated<T>(
+    pub(super) fn recovered<T>(
         &mut self,
-        result: Result<T, DetailedError>,
+        result: Result<T, impl Into<Stop>>,
         at: Span,
     ) -> Result<Option<T>, Stop> {
-        match result {
-            Ok(value) => Ok(Some(value)),
-            Err(error) => self.failed(&error, at).map(|()| None),
-        }
-    }
-
-    /// Like [`Self::evaluated`], for a step that returns a [`Stop`].
-    pub(super) fn recovered<T>(&mut self, result: Result<T, Stop>, at: Span) -> Result<Option<T>, Stop> {
-        match result {
+        match result.map_err(Into::into) {
             Ok(value) => Ok(Some(value)),
             Err(Stop::Evaluate(error)) => self.failed(&error, at).map(|()| None),
             Err(stop) => Err(stop),

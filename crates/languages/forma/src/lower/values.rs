@@ -267,7 +267,7 @@ impl Walk<'_, '_, '_> {
     fn member(&mut self, member: &Member, at: ValueLocation) -> Result<Lowered, Stop> {
         let at = self.within(member.place, at);
         let value = self.session.value_of(member);
-        match self.evaluated(value, at.span)? {
+        match self.recovered(value, at.span)? {
             Some(value) => {
                 let mut lowered = self.keyed_value(value, Some(&member.key), at)?;
                 lowered.node.key = member.place.and_then(|code| self.sources.own_name(self.session, code));
@@ -303,7 +303,7 @@ impl Walk<'_, '_, '_> {
             let code = self.session.code_of_property(object, &field.name);
             let within = self.within(code, at);
             let value = self.session.property(object, &field.name);
-            let Some(value) = self.evaluated(value, within.span)? else { continue };
+            let Some(value) = self.recovered(value, within.span)? else { continue };
             let mistakes = self.found.error_count();
             let amended = code.and_then(|_| self.session.code_of_default(object, &field.name));
             self.amended_defaults.push(amended);
@@ -350,13 +350,13 @@ impl Walk<'_, '_, '_> {
             return Ok(Vec::new());
         }
         let names = self.session.property(object, KEEP_STORED);
-        let Some(names) = self.evaluated(names, at.span)? else { return Ok(Vec::new()) };
+        let Some(names) = self.recovered(names, at.span)? else { return Ok(Vec::new()) };
         let View::Object(names) = self.session.view(names)? else { return Ok(Vec::new()) };
         let mut kept = Vec::with_capacity(names.members.len());
         for member in &names.members {
             let span = self.within(member.place, at).span;
             let name = self.session.value_of(member);
-            let Some(name) = self.evaluated(name, span)? else { continue };
+            let Some(name) = self.recovered(name, span)? else { continue };
             let name = text(self.session, name)?;
             if !plan.fields.iter().any(|field| field.name == name) {
                 let message =
@@ -398,12 +398,12 @@ impl Walk<'_, '_, '_> {
             return Ok(Some(self.value(value, at)?).filter(|lowered| !lowered.is_null()));
         };
         let sent = self.session.call(condition, &[value]);
-        let Some(sent) = self.evaluated(sent, at.span)? else { return Ok(None) };
+        let Some(sent) = self.recovered(sent, at.span)? else { return Ok(None) };
         if !matches!(self.session.view(sent)?, View::Bool(true)) {
             return Ok(None);
         }
         let made = self.session.call(transformation, &[value]);
-        let Some(made) = self.evaluated(made, at.span)? else { return Ok(None) };
+        let Some(made) = self.recovered(made, at.span)? else { return Ok(None) };
         Ok(Some(self.value(made, at.made())?).filter(|lowered| !lowered.is_null()))
     }
 
