@@ -57,6 +57,13 @@ impl SourceFile {
         (clamp(line), clamp(before + 1))
     }
 
+    /// The place of the bytes from `start` to `end`.
+    pub fn range(&self, start: u32, end: u32) -> SourceRange {
+        let (line, column) = self.line_column(start);
+        let (end_line, end_column) = self.line_column(end.max(start));
+        SourceRange { file: self.name.clone(), line, column, end_line, end_column }
+    }
+
     /// How many characters begin before a byte.
     fn characters_before(&self, byte: u32) -> usize {
         let byte = (byte as usize).min(self.text.len());
@@ -112,6 +119,13 @@ impl SourceNode {
             _ => None,
         }
     }
+
+    /// The node that `segments` lead to, or its deepest ancestor that exists.
+    #[must_use]
+    pub fn nearest(&self, segments: &[Segment]) -> &Self {
+        let found = segments.iter().try_fold(self, |node, segment| node.child(segment).ok_or(node));
+        found.unwrap_or_else(|last| last)
+    }
 }
 
 /// The spans of a whole document.
@@ -126,44 +140,24 @@ pub struct SourceMap {
 impl SourceMap {
     /// The place of the value at a path, or of its nearest ancestor that has one.
     pub fn place(&self, path: &Path) -> Option<SourceRange> {
-        self.resolve(self.nearest(path).span)
+        self.resolve(self.root.nearest(path.segments()).span)
     }
 
     /// The place of the member name at a path; of its value where the name has no place.
     pub fn key_place(&self, path: &Path) -> Option<SourceRange> {
-        let node = self.nearest(path);
+        let node = self.root.nearest(path.segments());
         self.resolve(node.key.unwrap_or(node.span))
     }
 
     /// The node of the value at a path, or of its nearest ancestor that has one; `None` for the whole document.
     pub fn node(&self, path: &Path) -> Option<&SourceNode> {
-        let mut nodes = path.segments().iter();
-        let first = self.root.child(nodes.next()?)?;
-        Some(
-            nodes
-                .try_fold(first, |node, segment| node.child(segment).ok_or(node))
-                .unwrap_or_else(|last| last),
-        )
-    }
-
-    /// The node at a path, or its deepest ancestor that exists.
-    fn nearest(&self, path: &Path) -> &SourceNode {
-        let mut node = &self.root;
-        for segment in path.segments() {
-            match node.child(segment) {
-                Some(child) => node = child,
-                None => break,
-            }
-        }
-        node
+        let (first, rest) = path.segments().split_first()?;
+        Some(self.root.child(first)?.nearest(rest))
     }
 
     /// Converts a span of bytes to a file name, line and column.
     pub fn resolve(&self, span: Span) -> Option<SourceRange> {
-        let file = self.files.get(usize::from(span.file))?;
-        let (line, column) = file.line_column(span.start);
-        let (end_line, end_column) = file.line_column(span.end.max(span.start));
-        Some(SourceRange { file: file.name.clone(), line, column, end_line, end_column })
+        Some(self.files.get(usize::from(span.file))?.range(span.start, span.end))
     }
 
     /// The file of a place.

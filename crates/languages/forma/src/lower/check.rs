@@ -5,7 +5,7 @@ use crate::library::RandomValues;
 use crate::{Forma, Named};
 use formwork_core_model::{
     Diagnostic, DiagnosticDetail, ErrorCode, Expr, ExprLeaf, Json, Part, Path, Ref, RefTarget, Segment,
-    SourceNode, Suggest,
+    Suggest,
 };
 use formwork_forma_model::{Output, wire};
 use std::collections::{BTreeMap, HashMap, HashSet};
@@ -344,14 +344,7 @@ impl Walk<'_, '_, '_> {
             _ => &self.nodes.resolvables,
         };
         let Segment::Index(index) = segments.next()? else { return None };
-        let mut node: &SourceNode = list.get(*index)?;
-        for segment in segments {
-            match node.child(segment) {
-                Some(child) => node = child,
-                None => break,
-            }
-        }
-        self.place(node.span)
+        self.place(list.get(*index)?.nearest(segments.as_slice()).span)
     }
 }
 

@@ -315,9 +315,7 @@ impl Walk<'_, '_, '_> {
     fn placed_in_settings(&mut self, mut diagnostic: Diagnostic, settings: &Lowered) -> Diagnostic {
         let path = std::mem::take(&mut diagnostic.path);
         if diagnostic.place.is_none() {
-            let mut segments = path.segments().iter();
-            let nearest = segments.try_fold(&settings.node, |node, segment| node.child(segment).ok_or(node));
-            diagnostic.place = self.place(nearest.unwrap_or_else(|last| last).span);
+            diagnostic.place = self.place(settings.node.nearest(path.segments()).span);
         }
         diagnostic
     }

@@ -92,10 +92,7 @@ impl Walk<'_, '_, '_> {
         if span == Span::default() {
             return None;
         }
-        let file = self.sources.file(span)?;
-        let (line, column) = file.line_column(span.start);
-        let (end_line, end_column) = file.line_column(span.end.max(span.start));
-        Some(SourceRange { file: file.name.clone(), line, column, end_line, end_column })
+        Some(self.sources.file(span)?.range(span.start, span.end))
     }
 }
 

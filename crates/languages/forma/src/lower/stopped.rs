@@ -1,7 +1,7 @@
 //! Reports an aborted evaluation like any other error in a forma: with a code and a source location.
 
 use super::Invalid;
-use super::hints::{at_cause, is_about_code, place_in};
+use super::hints::{at_cause, is_about_code};
 use super::report::to_diagnostic;
 use super::sources::{is_foreign, shown_place, shown_uri};
 use super::thrown::Thrown;
@@ -84,5 +84,5 @@ pub fn syntax_diagnostic(text: &str, found: &pkl_parser::Diagnostic) -> Diagnost
         DetailedError::from(Error { code: ErrorCode::Syntax, message: found.to_string(), hint: None, trace });
     error.detail = found.detail.as_ref().map(|detail| Box::new(Detail::of_syntax(detail)));
     let file = SourceFile::new(String::new(), text.to_owned());
-    at_cause(to_diagnostic(&error).at(Some(place_in(&file, found.span))), &file)
+    at_cause(to_diagnostic(&error).at(Some(file.range(found.span.start, found.span.end))), &file)
 }

@@ -3,7 +3,7 @@
 use super::merged_items::{MERGED, merged_items};
 use super::scopes::Module;
 use super::syntax::MISSING_NEW;
-use formwork_core_model::{Diagnostic, DiagnosticDetail, ErrorCode, SourceFile, SourceRange};
+use formwork_core_model::{Diagnostic, DiagnosticDetail, ErrorCode, SourceFile};
 use pkl_parser::ast::{BodyId, ModifierKind, ObjectMemberKind};
 use pkl_parser::{Span, Token, TokenKind, tokenize};
 use std::sync::Arc;
@@ -35,20 +35,13 @@ pub(in crate::lower) fn at_cause(error: Diagnostic, file: &SourceFile) -> Diagno
             keyword_as_name(&module, &tokens, offset).filter(|_| error.code == ErrorCode::SyntaxError)
         });
     let Some(Cause { span, message, hint, note }) = cause else { return error };
-    let place = Some(place_in(file, span));
+    let place = Some(file.range(span.start, span.end));
     Diagnostic { message, place, hint: Some(hint), notes: note.into_iter().collect(), ..error }
 }
 
 /// Whether an error is of a kind that keeps a module from being loaded.
 pub(in crate::lower) fn is_about_code(error: &Diagnostic) -> bool {
     error.code == ErrorCode::SyntaxError || error.detail == Some(DiagnosticDetail::InvalidCode)
-}
-
-/// The source location of some bytes of a file.
-pub(in crate::lower) fn place_in(file: &SourceFile, span: Span) -> SourceRange {
-    let (line, column) = file.line_column(span.start);
-    let (end_line, end_column) = file.line_column(span.end.max(span.start));
-    SourceRange { file: Arc::clone(&file.name), line, column, end_line, end_column }
 }
 
 /// The first brace whose block ends by its indentation without being closed, unless the error is before that end.

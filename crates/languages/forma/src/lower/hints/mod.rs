@@ -26,7 +26,7 @@ mod top_level;
 mod unlisted;
 mod values;
 
-pub(super) use causes::{at_cause, is_about_code, place_in};
+pub(super) use causes::{at_cause, is_about_code};
 pub(super) use details::by_detail;
 pub(super) use empty_lists::DOCUMENT_MARK;
 pub(super) use reads::WATCHED;
