@@ -42,8 +42,7 @@ impl Walk<'_, '_, '_> {
         // The member is `module#input` or `module#Class.input`.
         let owner = error.trace.first()?.member.rsplit(['.', '#']).nth(1)?;
         let source = self.session.code_of_property(self.session.module(), "forma")?.source;
-        let (uri, text) = self.session.source(source);
-        let module = self.parsed(&uri, &text);
+        let module = self.syntax_of(source);
         let ast = &module.ast;
         ast.exprs().iter().find_map(|expr| {
             let (called, body) = match expr.kind {
@@ -51,7 +50,7 @@ impl Walk<'_, '_, '_> {
                 ExprKind::Amend { receiver, body } => (ast[receiver].span, body),
                 _ => return None,
             };
-            let name = called.text(&text).trim_matches(['(', ')']).rsplit('.').next()?;
+            let name = called.text(&module.text).trim_matches(['(', ')']).rsplit('.').next()?;
             let code = CodeSpan { source, start: expr.span.start, end: expr.span.end, name: None };
             (name == owner && ast[ast[body].members].is_empty()).then_some(code)
         })

@@ -6,7 +6,7 @@ use super::{code_at, hinted, misspelt, noted};
 use crate::lower::Walk;
 use formwork_core_model::Suggest;
 use pkl_core::{Detail, DetailedError, SourcePlace};
-use pkl_parser::ast::{Class, ClassMember, ExprKind, ModifierKind};
+use pkl_parser::ast::{Class, ExprKind, ModifierKind};
 use std::rc::Rc;
 use std::sync::Arc;
 
@@ -63,10 +63,7 @@ impl Walk<'_, '_, '_> {
         let import = written.max()?.text(&module.text);
         let imported = self.imported(place, import)?;
         let declares = |class: &Class| {
-            let mut members = class.body.iter().flat_map(|body| &imported.ast[body.members]);
-            members.any(|member| {
-                matches!(member, ClassMember::Property(id) if Some(imported.name(imported.ast[*id].name)) == property)
-            })
+            imported.properties_of(class).any(|declared| Some(imported.name(declared.name)) == property)
         };
         let is_resource = |class: &Class| {
             let mut annotations = imported.ast[class.annotations].iter();
@@ -95,8 +92,7 @@ impl Walk<'_, '_, '_> {
     /// The syntax of the module that the one at a place imports under a name.
     fn imported(&mut self, place: &SourcePlace, import: &str) -> Option<Rc<Module>> {
         let source = self.session.imported_source(&place.uri, import).ok()??;
-        let (uri, text) = self.session.source(source);
-        Some(self.parsed(&uri, &text))
+        Some(self.syntax_of(source))
     }
 }
 

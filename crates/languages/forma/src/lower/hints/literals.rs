@@ -7,7 +7,6 @@ use crate::lower::Walk;
 use crate::lower::sources::is_foreign;
 use formwork_core_model::{Diagnostic, ErrorCode, Path, Span};
 use pkl_parser::ast::{Expr, ExprKind, StringPartKind};
-use std::sync::Arc;
 
 /// The most names of one file that are looked up, each in a pass over its syntax.
 const MAX_LOOKUPS: usize = 50;
@@ -18,15 +17,8 @@ const PREFIXES: [&str; 5] = ["var", "local", "each", "count", "properties"];
 impl Walk<'_, '_, '_> {
     /// Checks the author's files that the forma's values come from. Only a file with suspect text is parsed.
     pub(super) fn check_literals(&mut self) {
-        for file in 0..u16::MAX {
-            let whole = Span { file, start: 0, end: 0 };
-            let Some(source) = self.sources.file(whole) else { return };
-            let name = Arc::clone(&source.name);
-            let text = Arc::clone(&source.text);
-            if is_foreign(&name) || placeholders(&text).next().is_none() && !may_test_reference(&text) {
-                continue;
-            }
-            let module = self.parsed(&name, &text);
+        let is_suspect = |text: &str| placeholders(text).next().is_some() || may_test_reference(text);
+        for (file, module) in self.suspect_files(|file| !is_foreign(&file.name) && is_suspect(&file.text)) {
             let mut lookups = MAX_LOOKUPS;
             let mut conditions = Conditions::new(&module);
             for expr in module.ast.exprs() {

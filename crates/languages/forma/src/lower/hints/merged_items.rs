@@ -5,22 +5,16 @@ use super::syntax::MISSING_NEW;
 use crate::lower::Walk;
 use formwork_core_model::{Diagnostic, ErrorCode, Path, Span};
 use pkl_parser::ast::{ExprKind, ObjectMemberKind};
-use std::sync::Arc;
 
 pub(super) const MERGED: &str = "This block changes the item before it, and adds none";
 
 impl Walk<'_, '_, '_> {
     /// Checks the files that the forma's values come from.
     pub(super) fn check_merged_items(&mut self) {
-        for file in 0..u16::MAX {
-            let Some(source) = self.sources.file(Span { file, start: 0, end: 0 }) else { return };
-            let is_pkl =
-                std::path::Path::new(&*source.name).extension().is_some_and(|extension| extension == "pkl");
-            if !is_pkl || !source.text.lines().any(|line| line.trim_start().starts_with('{')) {
-                continue;
-            }
-            let (name, text) = (Arc::clone(&source.name), Arc::clone(&source.text));
-            let module = self.parsed(&name, &text);
+        let is_pkl =
+            |name: &str| std::path::Path::new(name).extension().is_some_and(|extension| extension == "pkl");
+        let has_block = |text: &str| text.lines().any(|line| line.trim_start().starts_with('{'));
+        for (file, module) in self.suspect_files(|file| is_pkl(&file.name) && has_block(&file.text)) {
             for (_, start) in merged_items(&module) {
                 let warning = Diagnostic::warning(ErrorCode::MisplacedExpression, Path::root(), MERGED);
                 self.push(warning.at(self.place(Span { file, start, end: start + 1 })).hint(MISSING_NEW));

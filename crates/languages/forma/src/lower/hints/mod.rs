@@ -37,8 +37,8 @@ use super::classes::ClassRole;
 use super::sources::is_foreign;
 use super::{Stop, Walk};
 use crate::Forma;
-use formwork_core_model::{SourceRange, Span};
-use pkl_core::{Detail, DetailedError, ErrorCode, Handle, SourcePlace};
+use formwork_core_model::{SourceFile, SourceRange, Span};
+use pkl_core::{Detail, DetailedError, ErrorCode, Handle, SourceId, SourcePlace};
 use scopes::Module;
 use std::collections::{HashMap, HashSet};
 use std::rc::Rc;
@@ -147,6 +147,21 @@ impl Walk<'_, '_, '_> {
     fn parsed(&mut self, name: &Arc<str>, text: &Arc<str>) -> Rc<Module> {
         let parse = || Rc::new(Module::parse(Arc::clone(text)));
         Rc::clone(self.hints.modules.entry(Arc::clone(name)).or_insert_with(parse))
+    }
+
+    /// The syntax of a module of the evaluation.
+    fn syntax_of(&mut self, source: SourceId) -> Rc<Module> {
+        let (uri, text) = self.session.source(source);
+        self.parsed(&uri, &text)
+    }
+
+    /// The files that the forma's values come from and that are worth parsing, each with its number and its syntax.
+    fn suspect_files(&mut self, is_suspect: impl Fn(&SourceFile) -> bool) -> Vec<(u16, Rc<Module>)> {
+        let files = (0..u16::MAX)
+            .map_while(|number| Some((number, self.sources.file(Span { file: number, start: 0, end: 0 })?)));
+        let suspects: Vec<_> =
+            files.filter(|(_, file)| is_suspect(file)).map(|(number, file)| (number, file.clone())).collect();
+        suspects.iter().map(|(number, file)| (*number, self.parsed(&file.name, &file.text))).collect()
     }
 
     /// The syntax of the module that a place is in.

@@ -1,8 +1,8 @@
 //! Finds the declarations that a name can mean at a place in a module, by Pkl's rules of scope.
 
 use pkl_parser::ast::{
-    self, Ast, Body, ClassMember, ExprKind, ModifierKind, ModuleMember, Name, ObjectMemberKind, Parameter,
-    Property,
+    self, Ast, Body, Class, ClassMember, ExprKind, Import, ModifierKind, ModuleMember, Name,
+    ObjectMemberKind, Parameter, Property,
 };
 use pkl_parser::{Interner, Parsed, Span, import_name, parse_module};
 use std::cmp::Reverse;
@@ -92,12 +92,22 @@ impl Module {
         })
     }
 
+    /// The properties that a class declares.
+    pub(super) fn properties_of(&self, class: &Class) -> impl Iterator<Item = &Property> {
+        let members = class.body.into_iter().flat_map(|body| &self.ast[body.members]);
+        members.filter_map(|member| match member {
+            ClassMember::Property(id) => Some(&self.ast[*id]),
+            ClassMember::Method(_) => None,
+        })
+    }
+
     /// The names of the modules that it imports.
     pub(super) fn imports(&self) -> impl Iterator<Item = &str> {
-        self.ast[self.root.imports].iter().filter_map(|import| match import.alias {
-            Some(alias) => Some(self.name(alias)),
-            None => self.ast.constant(import.uri).map(import_name),
-        })
+        self.ast[self.root.imports].iter().filter_map(|import| self.name_of_import(import))
+    }
+
+    fn name_of_import(&self, import: &Import) -> Option<&str> {
+        import.alias.map(|alias| self.name(alias)).or_else(|| self.ast.constant(import.uri).map(import_name))
     }
 
     /// The properties whose code contains an offset, the innermost first.
@@ -172,10 +182,8 @@ impl Module {
                 }
             }
         }
-        let import = self.ast[self.root.imports].iter().find(|import| match import.alias {
-            Some(alias) => self.name(alias) == name,
-            None => self.ast.constant(import.uri).is_some_and(|uri| import_name(uri) == name),
-        });
+        let import =
+            self.ast[self.root.imports].iter().find(|import| self.name_of_import(import) == Some(name));
         found.extend(import.map(|import| Binding {
             span: import.span,
             at: import.span.start,
@@ -199,13 +207,9 @@ impl Module {
         for method in ast.methods().iter().filter(|method| method.span.contains(at)) {
             scopes.push((method.span, Scope::Variables(&ast[method.params], Variable::MethodParameter)));
         }
-        for body in ast.classes().iter().filter_map(|class| class.body).filter(|body| body.span.contains(at))
-        {
-            let properties = ast[body.members].iter().filter_map(|member| match member {
-                ClassMember::Property(id) => Some(&ast[*id]),
-                ClassMember::Method(_) => None,
-            });
-            scopes.push((body.span, Scope::Object(properties.collect(), Holder::Class)));
+        for class in ast.classes() {
+            let Some(body) = class.body.filter(|body| body.span.contains(at)) else { continue };
+            scopes.push((body.span, Scope::Object(self.properties_of(class).collect(), Holder::Class)));
         }
         scopes.retain(|(span, _)| span.contains(at));
         scopes.sort_by_key(|(span, _)| (span.start, Reverse(span.end)));

@@ -4,22 +4,16 @@ use super::scopes::Module;
 use crate::lower::Walk;
 use crate::lower::sources::is_foreign;
 use formwork_core_model::{Diagnostic, ErrorCode, Path, Span};
-use pkl_parser::ast::{ClassMember, ModifierKind, Property};
-use std::sync::Arc;
+use pkl_parser::ast::{ModifierKind, Property};
 
 const ANNOTATION: &str = "formae.Sensitive";
 
 impl Walk<'_, '_, '_> {
     /// Checks the author's files that the forma's values come from. Only a file with the annotation is parsed.
     pub(super) fn check_sensitive(&mut self) {
-        for file in 0..u16::MAX {
-            let Some(source) = self.sources.file(Span { file, start: 0, end: 0 }) else { return };
-            let name = Arc::clone(&source.name);
-            let text = Arc::clone(&source.text);
-            if is_foreign(&name) || !text.contains(ANNOTATION) {
-                continue;
-            }
-            let module = self.parsed(&name, &text);
+        for (file, module) in
+            self.suspect_files(|file| !is_foreign(&file.name) && file.text.contains(ANNOTATION))
+        {
             for property in misplaced(&module) {
                 let message = format!(
                     "`@{ANNOTATION}` cannot protect `{}`, because it is not an input variable",
@@ -41,13 +35,7 @@ fn misplaced(module: &Module) -> Vec<&Property> {
     let is_forma = module.top_level().any(|property| module.name(property.name) == "forma");
     let mut found: Vec<&Property> =
         module.top_level().filter(|property| is_forma || is_local(property)).collect();
-    for body in ast.classes().iter().filter_map(|class| class.body) {
-        let properties = ast[body.members].iter().filter_map(|member| match member {
-            ClassMember::Property(id) => Some(&ast[*id]),
-            ClassMember::Method(_) => None,
-        });
-        found.extend(properties.filter(is_local));
-    }
+    found.extend(ast.classes().iter().flat_map(|class| module.properties_of(class)).filter(is_local));
     found.retain(|property| {
         ast[property.annotations].iter().any(|annotation| {
             let code: String = annotation.span.text(&module.text).split_whitespace().collect();

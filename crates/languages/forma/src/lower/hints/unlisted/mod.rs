@@ -102,9 +102,8 @@ impl Walk<'_, '_, '_> {
         let nested = self.nested(&search);
         let checked = definitions.iter().map(|definition| definition.code).collect();
         definitions.retain(|definition| {
-            let identity = definition.value.and_then(|value| self.session.identity(value));
             search.sources.contains(&definition.code.source)
-                && !identity.is_some_and(|identity| search.listed.contains(&identity))
+                && !definition.value.is_some_and(|value| self.is_listed(value, &search))
         });
         definitions.sort_by_key(|definition| definition.code.start);
         for definition in &definitions {
@@ -296,7 +295,7 @@ impl Walk<'_, '_, '_> {
         held.truncate(search.members);
         search.members -= held.len();
         held.into_iter().find_map(|value| match self.role_of(value) {
-            _ if self.session.identity(value).is_some_and(|identity| search.listed.contains(&identity)) => {
+            _ if self.is_listed(value, search) => {
                 search.holds_listed = true;
                 None
             }
@@ -321,10 +320,7 @@ impl Walk<'_, '_, '_> {
 
     /// The uses of a name in a module.
     fn mentions(&mut self, source: SourceId, name: &str, search: &mut Search) -> Vec<Mention> {
-        let mentions = search.mentions.entry(source).or_insert_with(|| {
-            let (uri, text) = self.session.source(source);
-            mentions_in(&self.parsed(&uri, &text))
-        });
+        let mentions = search.mentions.entry(source).or_insert_with(|| mentions_in(&self.syntax_of(source)));
         mentions.get(name).cloned().unwrap_or_default()
     }
 

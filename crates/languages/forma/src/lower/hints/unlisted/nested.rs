@@ -14,7 +14,6 @@ use pkl_core::{CodeSpan, Definition, Handle, Key, Members, SourceId, View};
 use pkl_parser::Span;
 use pkl_parser::ast::ExprKind;
 use std::collections::HashSet;
-use std::rc::Rc;
 use std::sync::Arc;
 
 /// The most declarations whose scopes are looked up, each in passes over a module's syntax.
@@ -155,11 +154,6 @@ impl Walk<'_, '_, '_> {
             _ => return false,
         };
         items.into_iter().any(|item| self.is_listed(item, search))
-    }
-
-    fn syntax_of(&mut self, source: SourceId) -> Rc<Module> {
-        let (uri, text) = self.session.source(source);
-        self.parsed(&uri, &text)
     }
 
     /// The properties whose reads do not count as a use of a declaration. `res` is among them if a reference to the
