@@ -2,7 +2,6 @@
 
 use super::Modules;
 use super::edits::{indented, one_line};
-use super::syntax::Syntax;
 use crate::Forma;
 use crate::extract::write::fragment::{Fragments, Slot};
 use formwork_absorb::{Change, Edit, Obstacle, difference};
@@ -12,12 +11,7 @@ impl Modules<'_> {
     /// The edit that declares the resource of a change.
     pub(super) fn addition(&self, change: Change<'_>) -> Result<Edit, Obstacle> {
         let forma = self.editable.forma;
-        for (file, number) in forma.source_map.files.iter().zip(0_u16..) {
-            if self.editable.request.file_uri(&file.name).is_none() {
-                continue;
-            }
-            let syntax =
-                self.parsed[usize::from(number)].get_or_init(|| Syntax::parse(number, file.text.clone()));
+        for syntax in (0..).zip(&forma.source_map.files).filter_map(|(number, _)| self.syntax(number)) {
             let Some(body) = syntax.forma() else { continue };
             let code = declaration(&self.fragments(syntax), forma, change)?;
             let list = syntax.list(body);

@@ -1,9 +1,10 @@
 //! Verifies that a forma that was edited to match drift has exactly the intended changes.
 
+use crate::lower::each_reference;
 use crate::{Forma, Resource};
 use formwork_absorb::{Change, Drifted, Obstacle, difference};
 use formwork_core_model::{
-    Amend, Amendment, Expr, ExprLeaf, Json, Label, Operand, Part, Path, Ref, RefTarget, Segment, amend, same,
+    Amend, Amendment, Expr, Json, Label, Operand, Path, Ref, RefTarget, Segment, amend, same,
 };
 use std::collections::{BTreeSet, HashMap};
 
@@ -115,7 +116,7 @@ impl IntendedChanges<'_> {
         // The references to each label, with the labels of their holders.
         let mut references: HashMap<Label, Vec<(&str, RefTarget)>> = HashMap::new();
         for (holder, value) in kept.chain(targets) {
-            for_each_reference(value, &mut |Ref { to, .. }| {
+            each_reference(value, &Path::root(), &mut |_, Ref { to, .. }| {
                 if let RefTarget::Resource { label, .. } = to {
                     references.entry(label.clone()).or_default().push((holder, to.clone()));
                 }
@@ -194,19 +195,4 @@ fn may_name(to: &RefTarget, resource: &Resource) -> bool {
     let RefTarget::Resource { stack, type_name, .. } = to else { return false };
     type_name.as_ref().is_none_or(|type_name| *type_name == resource.type_name)
         && stack.as_ref().is_none_or(|stack| *stack.name == *resource.stack)
-}
-
-fn for_each_reference(value: &Expr, visit: &mut dyn FnMut(&Ref)) {
-    value.for_each_leaf(&mut |_, leaf| match leaf {
-        ExprLeaf::Ref(reference) => visit(reference),
-        ExprLeaf::Template(parts) | ExprLeaf::Formula(_, parts) => {
-            for part in parts {
-                if let Part::Ref(reference) = part {
-                    visit(reference);
-                }
-            }
-        }
-        ExprLeaf::Once(inner) => for_each_reference(inner, visit),
-        ExprLeaf::Secret(_) | ExprLeaf::KeepPrevious => {}
-    });
 }

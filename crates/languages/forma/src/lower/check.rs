@@ -18,6 +18,17 @@ struct DeclaredLabels<'f> {
     declared: HashSet<&'f str>,
 }
 
+impl<'f> DeclaredLabels<'f> {
+    fn new(
+        what: &'static str,
+        reference: &'static str,
+        own: impl Iterator<Item = &'f str>,
+        existing: &'f [Named],
+    ) -> Self {
+        Self { what, reference, declared: own.chain(existing.iter().map(|named| &*named.label)).collect() }
+    }
+}
+
 impl Walk<'_, '_, '_> {
     /// Finds the stack of the resource that a reference without a stack points to.
     ///
@@ -71,17 +82,13 @@ impl Walk<'_, '_, '_> {
             return;
         }
         let stack = found.stack.is_none() && self.default_stack.is_none();
-        for (is_missing, what, reference) in
-            [(stack, "stack", "StackResolvable"), (!stack, "target", "TargetResolvable")]
-        {
-            if is_missing {
-                let message = format!(
-                    "The resource `{}` has no {what}: declare one, or name an existing one with a `formae.{reference}`",
-                    found.label
-                );
-                self.report(found.span, ErrorCode::MissingProperty, message);
-            }
-        }
+        let (what, reference) =
+            if stack { ("stack", "StackResolvable") } else { ("target", "TargetResolvable") };
+        let message = format!(
+            "The resource `{}` has no {what}: declare one, or name an existing one with a `formae.{reference}`",
+            found.label
+        );
+        self.report(found.span, ErrorCode::MissingProperty, message);
     }
 
     /// Runs the checks that need the whole forma.
@@ -133,7 +140,7 @@ impl Walk<'_, '_, '_> {
         let Some(drawn) = self.drawn.filter(|drawn| !drawn.is_empty()) else { return };
         for resource in &forma.resources {
             let mut found = Vec::new();
-            find_random(&resource.properties, &mut Path::root(), drawn, &mut found);
+            find_random(&resource.properties, &Path::root(), drawn, &mut found);
             let base = formwork_forma_model::properties_path(&resource.path);
             for path in found {
                 let message = "This random value changes on every apply";
@@ -145,37 +152,18 @@ impl Walk<'_, '_, '_> {
 
     /// Reports each resource whose stack or target the forma neither declares nor names as existing.
     fn check_stacks_and_targets(&mut self, forma: &Forma, suggest: &mut Suggest) {
-        let named = |list: &'_ [Named]| list.iter().map(|named| named.label.clone()).collect::<Vec<_>>();
-        let known_stacks = named(&forma.known_stacks);
-        let known_targets = named(&forma.known_targets);
-        let stacks = DeclaredLabels {
-            what: "stack",
-            reference: "StackResolvable",
-            declared: forma
-                .stacks
-                .iter()
-                .map(|stack| &*stack.label)
-                .chain(known_stacks.iter().map(|label| &**label))
-                .collect(),
-        };
-        let targets = DeclaredLabels {
-            what: "target",
-            reference: "TargetResolvable",
-            declared: forma
-                .targets
-                .iter()
-                .map(|target| target.label.as_str())
-                .chain(known_targets.iter().map(|label| &**label))
-                .collect(),
-        };
+        let stacks = forma.stacks.iter().map(|stack| &*stack.label);
+        let stacks = DeclaredLabels::new("stack", "StackResolvable", stacks, &forma.known_stacks);
+        let targets = forma.targets.iter().map(|target| target.label.as_str());
+        let targets = DeclaredLabels::new("target", "TargetResolvable", targets, &forma.known_targets);
         for resource in &forma.resources {
-            for (places, used) in [(&stacks, &*resource.stack), (&targets, resource.target.as_str())] {
-                // Platform resources have no target.
-                let is_nowhere = used.is_empty() && places.what == "target";
-                if !is_nowhere && !places.declared.contains(used) {
-                    let key = if places.what == "stack" { "Stack" } else { "Target" };
-                    self.report_undeclared(places, used, &resource.path.key(key), suggest);
-                }
+            if !stacks.declared.contains(&*resource.stack) {
+                self.report_undeclared(&stacks, &resource.stack, &resource.path.key("Stack"), suggest);
+            }
+            // Platform resources have no target.
+            let target = resource.target.as_str();
+            if !target.is_empty() && !targets.declared.contains(target) {
+                self.report_undeclared(&targets, target, &resource.path.key("Target"), suggest);
             }
         }
     }
@@ -252,7 +240,7 @@ impl Walk<'_, '_, '_> {
             .flat_map(|resource| resource.lifecycle.depends_on.iter().map(|on| dependency(resource, on)));
         let dependencies: Vec<_> = dependencies.collect();
         // Search the targets' configurations, the resources' properties and their `dependsOn`.
-        let mut unknown = Vec::new();
+
         for (value, base) in
             configs.chain(properties).chain(dependencies.iter().map(|(on, path)| (on, path.clone())))
         {
@@ -270,16 +258,10 @@ impl Walk<'_, '_, '_> {
                     return;
                 }
                 let hint = found.and_then(|found| suggest.hint(label.as_str(), found.keys().copied()));
-                unknown.push((path.clone(), reference.clone(), hint));
+                let message = format!("There is no resource `{label}` of type `{type_name}` in the forma");
+                let diagnostic = Diagnostic::warning(ErrorCode::UnknownReference, path.clone(), message);
+                self.push_at(diagnostic.hint(hint.unwrap_or_else(|| "add it to `forma { }`".to_owned())));
             });
-        }
-        for (path, reference, hint) in unknown {
-            let RefTarget::Resource { type_name: Some(type_name), label, .. } = &reference.to else {
-                continue;
-            };
-            let message = format!("There is no resource `{label}` of type `{type_name}` in the forma");
-            let diagnostic = Diagnostic::warning(ErrorCode::UnknownReference, path, message);
-            self.push_at(diagnostic.hint(hint.unwrap_or_else(|| "add it to `forma { }`".to_owned())));
         }
     }
 
@@ -348,25 +330,23 @@ impl Walk<'_, '_, '_> {
     }
 }
 
-/// Visits each reference of a value.
-fn each_reference(value: &Expr, base: &Path, visit: &mut dyn FnMut(&Path, &Ref)) {
-    value.for_each_leaf(&mut |path, leaf| each_in_leaf(&base.join(path), leaf, visit));
-}
-
-/// Visits each reference in one leaf, including those embedded in a string or wrapped in `setOnce`.
-fn each_in_leaf(path: &Path, leaf: &ExprLeaf, visit: &mut dyn FnMut(&Path, &Ref)) {
-    match leaf {
-        ExprLeaf::Ref(reference) => visit(path, reference),
-        ExprLeaf::Template(parts) | ExprLeaf::Formula(_, parts) => {
-            for part in parts {
-                if let Part::Ref(reference) = part {
-                    visit(path, reference);
+/// Visits each reference of a value, including those embedded in a string or wrapped in `setOnce`.
+pub(crate) fn each_reference(value: &Expr, base: &Path, visit: &mut dyn FnMut(&Path, &Ref)) {
+    value.for_each_leaf(&mut |path, leaf| {
+        let path = &base.join(path);
+        match leaf {
+            ExprLeaf::Ref(reference) => visit(path, reference),
+            ExprLeaf::Template(parts) | ExprLeaf::Formula(_, parts) => {
+                for part in parts {
+                    if let Part::Ref(reference) = part {
+                        visit(path, reference);
+                    }
                 }
             }
+            ExprLeaf::Once(inner) => each_reference(inner, path, visit),
+            ExprLeaf::Secret(_) | ExprLeaf::KeepPrevious => {}
         }
-        ExprLeaf::Once(inner) => each_reference(inner, path, visit),
-        ExprLeaf::Secret(_) | ExprLeaf::KeepPrevious => {}
-    }
+    });
 }
 
 fn sorted<'a>(names: impl Iterator<Item = &'a str>) -> Vec<&'a str> {
@@ -377,7 +357,7 @@ fn sorted<'a>(names: impl Iterator<Item = &'a str>) -> Vec<&'a str> {
 }
 
 /// Collects the paths of the random values that are not marked `setOnce`.
-fn find_random(value: &Expr, path: &mut Path, drawn: &RandomValues, found: &mut Vec<Path>) {
+fn find_random(value: &Expr, path: &Path, drawn: &RandomValues, found: &mut Vec<Path>) {
     match value {
         Expr::Plain(plain) => find_random_in_json(plain, path, drawn, found),
         Expr::Leaf(ExprLeaf::Secret(secret)) => find_random_in_json(secret.expose(), path, drawn, found),
@@ -397,37 +377,29 @@ fn find_random(value: &Expr, path: &mut Path, drawn: &RandomValues, found: &mut 
         Expr::Leaf(_) => {}
         Expr::Array(items) => {
             for (index, item) in items.iter().enumerate() {
-                path.push(Segment::Index(index));
-                find_random(item, path, drawn, found);
-                path.pop();
+                find_random(item, &path.index(index), drawn, found);
             }
         }
         Expr::Object(members) => {
             for (key, member) in members {
-                path.push(Segment::Key(key.clone()));
-                find_random(member, path, drawn, found);
-                path.pop();
+                find_random(member, &path.key(key.clone()), drawn, found);
             }
         }
     }
 }
 
 /// Collects the paths of the strings in plain data that contain a recorded random value.
-fn find_random_in_json(value: &Json, path: &mut Path, drawn: &RandomValues, found: &mut Vec<Path>) {
+fn find_random_in_json(value: &Json, path: &Path, drawn: &RandomValues, found: &mut Vec<Path>) {
     match value {
         Json::String(text) if drawn.is_in(text) => found.push(path.clone()),
         Json::Array(items) => {
             for (index, item) in items.iter().enumerate() {
-                path.push(Segment::Index(index));
-                find_random_in_json(item, path, drawn, found);
-                path.pop();
+                find_random_in_json(item, &path.index(index), drawn, found);
             }
         }
         Json::Object(members) => {
             for (key, member) in members {
-                path.push(Segment::Key(key.as_str().into()));
-                find_random_in_json(member, path, drawn, found);
-                path.pop();
+                find_random_in_json(member, &path.key(key.as_str()), drawn, found);
             }
         }
         _ => {}
