@@ -8,7 +8,7 @@
 use super::declare::{Key, MismatchedPaths, sorted, target_key};
 use super::differences::{Comparison, Difference, Kind};
 use super::index::Index;
-use super::resources::omission_report;
+use super::resources::{omission_report, report_on};
 use super::values::is_below;
 use super::{ExtractRequest, Extracted, FoundTarget, Loss, Report, attempt, deletions};
 use crate::extract::{Fields, Schema};
@@ -251,12 +251,4 @@ fn is_immutable(schema: &Schema, field: &str) -> bool {
 fn is_immutable_setting(target: &Target, difference: &Difference) -> bool {
     let mut hints = target.config_schema.iter().flat_map(|schema| &schema.hints);
     !hints.any(|(key, hint)| !hint.create_only && is_below(&difference.field, key))
-}
-
-/// A report on a stack, a target, a policy or a file.
-fn report_on(label: &str, path: &str, loss: Loss, message: &str) -> Report {
-    let label = label.to_owned();
-    let path = path.to_owned();
-    let message = message.to_owned();
-    Report { label, type_name: None, stack: None, path, loss, message }
 }

@@ -3,11 +3,11 @@
 use super::index::Index;
 use super::labels::{Resource, labelled};
 use super::references::{Referents, ResourceReferent};
-use super::resources::{Head, NOT_EXTRACTABLE, omission_report};
+use super::resources::{Head, NOT_EXTRACTABLE, omission_report, report_on};
 use super::symbols::Symbols;
 use super::tree::{Code, Symbol};
 use super::values::{Unwritable, ValueWriter, WriteFindings};
-use super::{ExtractRequest, FoundResource, FoundStack, FoundTarget, Loss, Report, UNMANAGED};
+use super::{ExtractRequest, FoundStack, FoundTarget, Loss, Report, UNMANAGED};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
@@ -88,15 +88,12 @@ pub(super) fn declared(request: &ExtractRequest<'_>, mismatched_paths: &Mismatch
                 notes: super::resources::notes(resource.found),
                 code,
             }),
-            Err(error) => reports.push(left_out(resource.found, error)),
+            Err(error) => {
+                reports.push(resource.found.report(error.path.join("."), Loss::LeftOut, error.message));
+            }
         }
     }
     DeclarationSet { symbols: writing.symbols, declarations, reports }
-}
-
-/// A report that a resource is left out, at the path of the value that cannot be written.
-fn left_out(resource: &FoundResource, error: Unwritable) -> Report {
-    Report { path: error.path.join("."), ..omission_report(resource, error.message) }
 }
 
 /// The resources that are extracted, in order.
@@ -228,7 +225,7 @@ impl DeclarationWriter<'_, '_> {
                 }),
                 (Err(error), _) => {
                     self.known.policies.remove(label);
-                    reports.push(left_out_report(label, error));
+                    reports.push(left_out_report(label, &error));
                 }
             }
         }
@@ -269,7 +266,7 @@ impl DeclarationWriter<'_, '_> {
                     "It is referenced as existing, because it cannot be declared: {}.",
                     error.message
                 ));
-                reports.push(left_out_report(label, error));
+                reports.push(left_out_report(label, &error));
                 self.values(label, None, |values| values.existing("TargetResolvable", label)).0
             });
             declared.push(Declaration { symbol: self.known.targets[label], kind: Kind::Target, notes, code });
@@ -336,25 +333,11 @@ impl DeclarationWriter<'_, '_> {
 }
 
 /// A report that a stack, target or policy is left out.
-fn left_out_report(label: &str, error: Unwritable) -> Report {
-    Report {
-        label: label.to_owned(),
-        type_name: None,
-        stack: None,
-        path: error.path.join("."),
-        loss: Loss::LeftOut,
-        message: error.message,
-    }
+fn left_out_report(label: &str, error: &Unwritable) -> Report {
+    report_on(label, &error.path.join("."), Loss::LeftOut, &error.message)
 }
 
 /// The reports for the losses in a stack or target.
 fn loss_reports<'f>(label: &'f str, found: &'f WriteFindings) -> impl Iterator<Item = Report> + 'f {
-    found.losses.iter().map(move |(path, loss, message)| Report {
-        label: label.to_owned(),
-        type_name: None,
-        stack: None,
-        path: path.clone(),
-        loss: loss.clone(),
-        message: message.clone(),
-    })
+    found.losses.iter().map(move |(path, loss, message)| report_on(label, path, loss.clone(), message))
 }

@@ -4,6 +4,7 @@ use super::aliases::aliases;
 use super::declare::{Declaration, Kind};
 use super::names::{RESERVED, free, from_label, numbered};
 use super::print::{Printer, quoted};
+use super::resources::report_on;
 use super::symbols::{SymbolKind, Symbols};
 use super::tree::{Code, MemberKind, Symbol, names_in};
 use super::{ExtractRequest, ExtractedFile, Loss, Report, Split};
@@ -53,22 +54,16 @@ pub(super) fn laid_out(
         laid_out.push((MAIN.to_owned(), layout.spread()));
     }
     laid_out.extend((0..files.len()).map(|index| (files[index].path.clone(), layout.text(index, &names))));
-    let mut formatted = |(path, text): (String, String)| {
-        if let Ok(text) = pkl_format::format(&text) {
-            return ExtractedFile { path, text };
-        }
+    let formatted = |(path, text): (String, String)| {
         // The text should be valid by construction. If it is not, evaluating it will show where.
-        reports.push(Report {
-            label: path.clone(),
-            type_name: None,
-            stack: None,
-            path: String::new(),
-            loss: Loss::Untyped,
-            message: "the file is not formatted, because the formatter rejected it".to_owned(),
+        let text = pkl_format::format(&text).unwrap_or_else(|_| {
+            let message = "the file is not formatted, because the formatter rejected it";
+            reports.push(report_on(&path, "", Loss::Untyped, message));
+            text
         });
         ExtractedFile { path, text }
     };
-    laid_out.into_iter().map(&mut formatted).collect()
+    laid_out.into_iter().map(formatted).collect()
 }
 
 /// Distributes the declarations over files: one for all, or [`BASE`] and one for each stack or resource type.

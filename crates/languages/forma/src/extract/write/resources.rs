@@ -130,12 +130,9 @@ fn is_nothing(properties: &Observed) -> bool {
 
 /// The reports for the losses in a resource.
 pub(super) fn reports(resource: &FoundResource, found: &WriteFindings) -> Vec<Report> {
-    let report = |(path, loss, message): &(String, super::Loss, String)| Report {
-        path: path.clone(),
-        loss: loss.clone(),
-        ..omission_report(resource, message.clone())
-    };
-    found.losses.iter().map(report).chain(undeclarable_report(resource)).collect()
+    let losses =
+        found.losses.iter().map(|(path, loss, message)| resource.report(path.clone(), loss.clone(), message));
+    losses.chain(undeclarable_report(resource)).collect()
 }
 
 /// The parts of a discovered object that its plugin has seen and cannot declare, each as a phrase.
@@ -169,4 +166,10 @@ pub(super) fn undeclarable_report(resource: &FoundResource) -> Option<Report> {
 /// A report that a resource is left out.
 pub(super) fn omission_report(resource: &FoundResource, message: String) -> Report {
     resource.report(String::new(), super::Loss::LeftOut, message)
+}
+
+/// A report on a stack, a target, a policy or a file.
+pub(super) fn report_on(label: &str, path: &str, loss: super::Loss, message: &str) -> Report {
+    let [label, path, message] = [label, path, message].map(str::to_owned);
+    Report { label, type_name: None, stack: None, path, loss, message }
 }
