@@ -36,14 +36,14 @@ impl ValueWriter<'_, '_> {
         }
         members.extend(target.place.as_deref().map(|place| Member::property("place", Code::text(place))));
         if let Some(reaping) = &target.reaping {
-            if let Some(code) = self.reaping(reaping) {
+            if let Some(code) = super::policies::reaping(reaping) {
                 members.push(Member::property("reap", code));
             } else {
                 let message = "its `reap` setting is not recognised".to_owned();
                 self.record_loss(&["Reaping".to_owned()], Loss::PropertyLeftOut, message);
             }
         }
-        Ok(self.of_formae("Target", members))
+        Ok(Code::of_formae("Target", members))
     }
 
     /// Writes a configuration in the raw form in which it is sent.

@@ -216,14 +216,14 @@ impl DeclarationWriter<'_, '_> {
             self.request.policies.iter().map(|policy| (&policy.label, policy)).collect();
         let mut declared = Vec::new();
         for (label, policy) in policies {
-            match self.values(label, None, |values| values.policy_of(policy)) {
-                (Ok(code), _) => declared.push(Declaration {
+            match super::policies::policy(&policy.config) {
+                Ok(code) => declared.push(Declaration {
                     symbol: self.known.policies[label],
                     kind: Kind::Policy,
                     notes: Vec::new(),
                     code,
                 }),
-                (Err(error), _) => {
+                Err(error) => {
                     self.known.policies.remove(label);
                     reports.push(left_out_report(label, &error));
                 }
@@ -238,7 +238,7 @@ impl DeclarationWriter<'_, '_> {
         for (label, stack) in &places.stacks {
             let (code, found) = self.values(label, None, |values| match stack {
                 Some(stack) => values.stack_of(stack),
-                None => values.existing("StackResolvable", label),
+                None => Code::existing("StackResolvable", label),
             });
             reports.extend(loss_reports(label, &found));
             declared.push(Declaration {
@@ -257,7 +257,7 @@ impl DeclarationWriter<'_, '_> {
         for (label, target) in &places.targets {
             let (code, found) = self.values(label, None, |values| match target {
                 Some(target) => values.target_of(target),
-                None => Ok(values.existing("TargetResolvable", label)),
+                None => Ok(Code::existing("TargetResolvable", label)),
             });
             reports.extend(loss_reports(label, &found));
             let mut notes = Vec::new();
@@ -267,7 +267,7 @@ impl DeclarationWriter<'_, '_> {
                     error.message
                 ));
                 reports.push(left_out_report(label, &error));
-                self.values(label, None, |values| values.existing("TargetResolvable", label)).0
+                Code::existing("TargetResolvable", label)
             });
             declared.push(Declaration { symbol: self.known.targets[label], kind: Kind::Target, notes, code });
         }

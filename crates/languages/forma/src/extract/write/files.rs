@@ -5,7 +5,7 @@ use super::declare::{Declaration, Kind};
 use super::names::{RESERVED, free, from_label, numbered};
 use super::print::{Printer, quoted};
 use super::resources::report_on;
-use super::symbols::{SymbolKind, Symbols};
+use super::symbols::{Import, SymbolKind, Symbols};
 use super::tree::{Code, MemberKind, Symbol, names_in};
 use super::{ExtractRequest, ExtractedFile, Loss, Report, Split};
 use crate::versions::Narrowing;
@@ -115,19 +115,11 @@ struct Layout<'l, 'd> {
     homes: HashMap<Symbol, usize>,
 }
 
-/// An imported module: the path from which its alias is derived, and its import URI.
-struct Imported {
-    path: String,
-    written: String,
-}
-
 impl Layout<'_, '_> {
     /// The import that a file needs for a symbol; `None` if the file declares the symbol itself.
-    fn imported(&self, symbol: Symbol, file: usize) -> Option<Imported> {
+    fn imported(&self, symbol: Symbol, file: usize) -> Option<Import> {
         match self.symbols.meaning(symbol) {
-            SymbolKind::Import(import) => {
-                Some(Imported { path: import.path.clone(), written: import.written.clone() })
-            }
+            SymbolKind::Import(import) => Some(import.clone()),
             SymbolKind::Declared { .. } => {
                 let home = *self.homes.get(&symbol)?;
                 (home != file).then(|| self.file_import(home, &self.files[file].path))
@@ -136,10 +128,10 @@ impl Layout<'_, '_> {
     }
 
     /// The import of one of the extract's files, relative to the file at the path `from`.
-    fn file_import(&self, file: usize, from: &str) -> Imported {
+    fn file_import(&self, file: usize, from: &str) -> Import {
         let path = self.files[file].path.clone();
         let up = "../".repeat(from.matches('/').count());
-        Imported { written: format!("{up}{path}"), path }
+        Import { written: format!("{up}{path}"), path }
     }
 
     /// Chooses the names of a file's imports, and then those of its declarations.
@@ -153,7 +145,7 @@ impl Layout<'_, '_> {
         }
         let mut imports: BTreeMap<String, (String, BTreeSet<String>)> = BTreeMap::new();
         for (symbol, around) in &hidden {
-            if let Some(Imported { path, written }) = self.imported(*symbol, file) {
+            if let Some(Import { path, written }) = self.imported(*symbol, file) {
                 imports.entry(path).or_insert((written, BTreeSet::new())).1.extend(around.iter().cloned());
             }
         }
@@ -251,7 +243,7 @@ impl Layout<'_, '_> {
     /// The text of a main file that spreads the other files' declarations.
     fn spread(&self) -> String {
         let files = (0..self.files.len()).map(|file| {
-            let Imported { path, written } = self.file_import(file, MAIN);
+            let Import { path, written } = self.file_import(file, MAIN);
             (path, (written, BTreeSet::new()))
         });
         let (modules, _) = module_names(files.collect());

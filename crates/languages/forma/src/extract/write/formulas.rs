@@ -25,7 +25,7 @@ impl Writer<'_, '_, '_> {
     fn receiver(&mut self, term: &Term) -> Result<Code, Unwritable> {
         let code = self.term(term)?;
         let is_string = matches!(code, Code::Text(_) | Code::Interpolated(_));
-        Ok(if is_string { self.values.formae("embed", code) } else { code })
+        Ok(if is_string { Code::formae("embed", code) } else { code })
     }
 
     /// Writes a literal, a reference or a call as a Pkl expression.
@@ -67,7 +67,7 @@ impl Writer<'_, '_, '_> {
                 }
                 mapping(members.into_iter())
             }
-            _ => self.values.formae(function.name(), codes.next().ok_or_else(malformed)?),
+            _ => Code::formae(function.name(), codes.next().ok_or_else(malformed)?),
         })
     }
 

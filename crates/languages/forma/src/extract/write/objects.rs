@@ -2,7 +2,7 @@
 
 use super::elements;
 use super::index::Class;
-use super::tree::{ClassName, Code, Member, MemberKind};
+use super::tree::{ClassName, Code, FORMAE, Member, MemberKind};
 use super::values::{
     Keys, Unwritable, ValueContext, ValueWriter, WriteResult, WrittenValue, alternatives, has_one_kind, takes,
 };
@@ -79,7 +79,7 @@ impl ValueWriter<'_, '_> {
     /// The qualified name of a class, for positions where it cannot be inferred.
     pub(super) fn class_name(&mut self, class: Class<'_>) -> Result<ClassName, Unwritable> {
         if class.shape.module.is_none() && class.shape.id.ends_with("/formae.pkl#Tag") {
-            return Ok(ClassName::Of(self.symbols.formae(), "Tag".into()));
+            return Ok(ClassName::Of(FORMAE, "Tag".into()));
         }
         let Some(module) = &class.shape.module else {
             return Err(Unwritable::new(format!(
@@ -143,10 +143,7 @@ impl ValueWriter<'_, '_> {
             if keeps {
                 kept.push(self.kept(member, key, &error));
             } else {
-                body.push(
-                    Member::from(MemberKind::Nothing)
-                        .noted(format!("`{}` is left out: {}.", member.name, error.message)),
-                );
+                body.push(Member::note(format!("`{}` is left out: {}.", member.name, error.message)));
                 self.record_loss(&error.path, Loss::PropertyLeftOut, error.message);
             }
         }
@@ -254,7 +251,7 @@ fn missing_note(member: &MemberShape, members: &Members) -> Option<Member> {
     } else {
         return None;
     };
-    Some(Member::from(MemberKind::Nothing).noted(note))
+    Some(Member::note(note))
 }
 
 /// Counts the object's keys that a class would not send, plus the keys that it would send and the object

@@ -1,9 +1,9 @@
 //! Writes as Pkl the stacks of an extract, their policies and outputs, and the `reap` settings of targets, which say
 //! when the resources of an unreachable target leave the state.
 
-use super::tree::{ClassName, Code, Member, MemberKind};
+use super::tree::{Code, Member, MemberKind};
 use super::values::{Unwritable, ValueContext, ValueWriter};
-use super::{FoundPolicy, FoundStack, from_declared};
+use super::{FoundStack, from_declared};
 use crate::extract::{Alternative, Kind};
 use formwork_core_model::{Expr, Json};
 use std::sync::Arc;
@@ -12,11 +12,6 @@ use std::sync::Arc;
 const POLICY: &str = "policy://";
 
 impl ValueWriter<'_, '_> {
-    /// Writes `new formae.CLASS { … }`.
-    pub(super) fn of_formae(&self, class: &str, members: Vec<Member>) -> Code {
-        Code::New(ClassName::Of(self.symbols.formae(), class.into()), members)
-    }
-
     /// Writes a stack.
     pub(super) fn stack_of(&mut self, stack: &FoundStack) -> Code {
         let mut members = vec![Member::property("label", Code::text(&*stack.label))];
@@ -31,7 +26,7 @@ impl ValueWriter<'_, '_> {
                     Ok(code) => body.push(MemberKind::Element(code).into()),
                     Err(error) => {
                         let note = format!("A policy is left out: {}.", error.message);
-                        body.push(Member::from(MemberKind::Nothing).noted(note));
+                        body.push(Member::note(note));
                         self.record_loss(
                             &["Policies".to_owned()],
                             super::Loss::PropertyLeftOut,
@@ -47,7 +42,7 @@ impl ValueWriter<'_, '_> {
         if !outputs.is_empty() {
             members.push(MemberKind::Amended("outputs".into(), outputs).into());
         }
-        self.of_formae("Stack", members)
+        Code::of_formae("Stack", members)
     }
 
     /// An output as a member of `outputs { }`, or a note that it is left out.
@@ -69,64 +64,54 @@ impl ValueWriter<'_, '_> {
                     super::Loss::PropertyLeftOut,
                     error.message,
                 );
-                vec![Member::from(MemberKind::Nothing).noted(note)]
+                vec![Member::note(note)]
             }
         }
     }
 
     /// Writes an element of a stack's `policies`: a reference to a named policy, or an inline one.
-    fn policy_of_stack(&mut self, policy: &Json) -> Result<Code, Unwritable> {
-        let label = policy.get("$ref").and_then(Json::as_str).and_then(|uri| uri.strip_prefix(POLICY));
-        match label {
-            Some(label) => Ok(match self.known.policies.get(label) {
-                Some(symbol) => self.known.reference(*symbol),
-                None => self.existing("PolicyResolvable", label),
-            }),
-            None => self.policy(policy),
+    fn policy_of_stack(&self, policy: &Json) -> Result<Code, Unwritable> {
+        match policy.get("$ref").and_then(Json::as_str).and_then(|uri| uri.strip_prefix(POLICY)) {
+            Some(label) => Ok(self.known.named(&self.known.policies, "PolicyResolvable", label)),
+            None => self::policy(policy),
         }
     }
+}
 
-    /// Writes a named policy.
-    pub(super) fn policy_of(&mut self, policy: &FoundPolicy) -> Result<Code, Unwritable> {
-        self.policy(&policy.config)
-    }
-
-    /// Writes a policy from its JSON form, as an instance of its type's class.
-    fn policy(&mut self, policy: &Json) -> Result<Code, Unwritable> {
-        let text = |key: &str| policy.get(key).and_then(Json::as_str).map(Code::text);
-        let seconds = |key: &str| policy.get(key).and_then(Json::as_i64).map(Code::Seconds);
-        let (class, said) = match policy.get("Type").and_then(Json::as_str) {
-            Some("ttl") => (
-                "TTLPolicy",
-                [
-                    ("label", text("Label")),
-                    ("ttl", seconds("TTLSeconds")),
-                    ("expiresAt", text("ExpiresAt")),
-                    ("onDependents", text("OnDependents").filter(|code| *code != Code::text("abort"))),
-                ],
-            ),
-            Some("auto-reconcile") => (
-                "AutoReconcilePolicy",
-                [("label", text("Label")), ("interval", seconds("IntervalSeconds")), ("", None), ("", None)],
-            ),
-            Some(other) => return Err(Unwritable::new(format!("its type `{other}` is not known"))),
-            None => return Err(Unwritable::new("it has no type")),
-        };
-        let members = said.into_iter().filter_map(|(name, value)| Some(Member::property(name, value?)));
-        Ok(self.of_formae(class, members.collect()))
-    }
-
-    /// Writes a target's `reap` setting; `None` if it is not recognised.
-    pub(super) fn reaping(&mut self, reaping: &Json) -> Option<Code> {
-        match reaping.get("Kind").and_then(Json::as_str)? {
-            "never" => Some(self.of_formae("NeverReap", Vec::new())),
-            "after" => {
-                let seconds = reaping.get("MaxUnreachableSeconds").and_then(Json::as_i64)?;
-                let after = Member::property("maxUnreachable", Code::Seconds(seconds));
-                Some(self.of_formae("ReapAfter", vec![after]))
-            }
-            _ => None,
+/// Writes a policy from its JSON form, as an instance of its type's class.
+pub(super) fn policy(policy: &Json) -> Result<Code, Unwritable> {
+    let text = |key: &str| policy.get(key).and_then(Json::as_str).map(Code::text);
+    let seconds = |key: &str| policy.get(key).and_then(Json::as_i64).map(Code::seconds);
+    let (class, said) = match policy.get("Type").and_then(Json::as_str) {
+        Some("ttl") => (
+            "TTLPolicy",
+            vec![
+                ("label", text("Label")),
+                ("ttl", seconds("TTLSeconds")),
+                ("expiresAt", text("ExpiresAt")),
+                ("onDependents", text("OnDependents").filter(|code| *code != Code::text("abort"))),
+            ],
+        ),
+        Some("auto-reconcile") => {
+            ("AutoReconcilePolicy", vec![("label", text("Label")), ("interval", seconds("IntervalSeconds"))])
         }
+        Some(other) => return Err(Unwritable::new(format!("its type `{other}` is not known"))),
+        None => return Err(Unwritable::new("it has no type")),
+    };
+    let members = said.into_iter().filter_map(|(name, value)| Some(Member::property(name, value?)));
+    Ok(Code::of_formae(class, members.collect()))
+}
+
+/// Writes a target's `reap` setting; `None` if it is not recognised.
+pub(super) fn reaping(reaping: &Json) -> Option<Code> {
+    match reaping.get("Kind").and_then(Json::as_str)? {
+        "never" => Some(Code::of_formae("NeverReap", Vec::new())),
+        "after" => {
+            let seconds = reaping.get("MaxUnreachableSeconds").and_then(Json::as_i64)?;
+            let after = Member::property("maxUnreachable", Code::seconds(seconds));
+            Some(Code::of_formae("ReapAfter", vec![after]))
+        }
+        _ => None,
     }
 }
 

@@ -33,10 +33,7 @@ impl Printer<'_> {
                 let name = (self.name)(*symbol);
                 self.out.push_str(&name);
             }
-            Code::Seconds(seconds) => {
-                self.int(*seconds);
-                self.out.push_str(".s");
-            }
+
             Code::Member(subject, name) => {
                 self.subject(subject);
                 self.out.push('.');

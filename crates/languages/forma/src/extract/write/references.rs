@@ -1,6 +1,6 @@
 //! Writes the references in an extract, both to its own declarations and to resources outside it.
 
-use super::tree::{ClassName, Code, Member, MemberKind, Piece, Symbol};
+use super::tree::{Code, Member, Piece, Symbol};
 use super::values::{Unwritable, ValueContext, ValueWriter, WriteResult, WrittenValue, takes};
 use super::{ObservedPart, UNMANAGED};
 use crate::extract::{Kind, ReferenceKind, ReferenceShape, TypeShape};
@@ -44,6 +44,11 @@ impl Referents {
     pub(super) fn reference(&self, symbol: Symbol) -> Code {
         let name = Code::Name(symbol);
         if self.existing.contains(&symbol) { name } else { name.member("res") }
+    }
+
+    /// A reference to the stack, target or policy with this label: by its symbol in `declared`, or else by `class`.
+    pub(super) fn named(&self, declared: &HashMap<Arc<str>, Symbol>, class: &str, label: &str) -> Code {
+        declared.get(label).map_or_else(|| Code::existing(class, label), |symbol| self.reference(*symbol))
     }
 
     /// The index of the resource that a reference names; `None` unless exactly one writable resource matches.
@@ -114,7 +119,7 @@ impl ValueWriter<'_, '_> {
                 ));
             }
             let WrittenValue { code, notes } = self.embedded(formula, parts)?;
-            return Ok(WrittenValue { code: self.formae("value", code), notes });
+            return Ok(WrittenValue { code: Code::formae("value", code), notes });
         }
         self.embedded(formula, parts)
     }
@@ -139,27 +144,17 @@ impl ValueWriter<'_, '_> {
                 }
             });
         }
-        Ok(WrittenValue { code: self.formae("embed", Code::Interpolated(pieces)), notes })
+        Ok(WrittenValue { code: Code::formae("embed", Code::Interpolated(pieces)), notes })
     }
 
     /// Writes a reference as an expression, or returns the reason why it cannot be.
     pub(super) fn referred(&mut self, to: &Ref) -> Result<WrittenValue, String> {
-        let named = |found: Option<&Symbol>, known: &Referents| found.map(|symbol| known.reference(*symbol));
+        let known = self.known;
+        let named = |declared, class, label: &str| Ok(known.named(declared, class, label).into());
         let (stack, type_name, label) = match &to.to {
-            RefTarget::Stack(stack) => {
-                let found = named(self.known.stacks.get(&stack.name), self.known);
-                return Ok(found.unwrap_or_else(|| self.existing("StackResolvable", &stack.name)).into());
-            }
-            RefTarget::Target(target) => {
-                let found = named(self.known.targets.get(target.as_str()), self.known);
-                return Ok(found
-                    .unwrap_or_else(|| self.existing("TargetResolvable", target.as_str()))
-                    .into());
-            }
-            RefTarget::Policy(policy) => {
-                let found = named(self.known.policies.get(policy), self.known);
-                return Ok(found.unwrap_or_else(|| self.existing("PolicyResolvable", policy)).into());
-            }
+            RefTarget::Stack(stack) => return named(&known.stacks, "StackResolvable", &stack.name),
+            RefTarget::Target(target) => return named(&known.targets, "TargetResolvable", target.as_str()),
+            RefTarget::Policy(policy) => return named(&known.policies, "PolicyResolvable", policy),
             RefTarget::Resource { stack, type_name, label } => {
                 let stack = stack.as_ref().map(|stack| &*stack.name).or(self.stack).unwrap_or(UNMANAGED);
                 (stack, type_name.as_ref(), label)
@@ -180,58 +175,47 @@ impl ValueWriter<'_, '_> {
             self.found.uses.push(position);
             let resource = &self.known.resources[position];
             // Prefer the class's accessor, such as `bucket.res.arn`, to an explicit `Resolvable`.
-            if let Some(code) = by_property(resource, path, to) {
-                return Ok(code.into());
-            }
-            return Ok(self
-                .resolvable(&resource.label, &resource.type_name, &resource.stack, path, to)
-                .into());
+            let explicit = || resolvable(&resource.label, &resource.type_name, &resource.stack, path, to);
+            return Ok(by_property(resource, path, to).unwrap_or_else(explicit).into());
         }
         // Outside the extract, only a managed resource of a known type can be referred to.
         let managed_type = if stack == UNMANAGED { None } else { type_name };
         let Some(type_name) = managed_type else {
             return Err(format!("It was a reference to `{to}`, which is not part of this extract."));
         };
-        let code = self.resolvable(label.as_str(), type_name.as_str(), stack, path, to);
+        let code = resolvable(label.as_str(), type_name.as_str(), stack, path, to);
         let note = format!("`{label}` of the stack `{stack}` is not part of this extract.");
         Ok(WrittenValue { code, notes: vec![note] })
     }
+}
 
-    /// A reference to something that exists already.
-    pub(super) fn existing(&self, class: &str, label: &str) -> Code {
-        let members = vec![Member::property("label", Code::text(label))];
-        Code::New(ClassName::Of(self.symbols.formae(), class.into()), members)
+/// Writes a reference as an explicit `Resolvable`, which needs no declaration of its resource.
+fn resolvable(label: &str, type_name: &str, stack: &str, path: &Path, to: &Ref) -> Code {
+    let output = dotted(path);
+    if generator::outputs(&type_name.into()).contains(&output.as_str()) {
+        let members = vec![
+            Member::property("genLabel", Code::text(label)),
+            Member::property("genStack", Code::existing("StackResolvable", stack)),
+            Member::property("output", Code::text(output)),
+        ];
+        return Code::of_formae("GeneratorOutput", members);
     }
-
-    /// Writes a reference as an explicit `Resolvable`, which needs no declaration of its resource.
-    fn resolvable(&self, label: &str, type_name: &str, stack: &str, path: &Path, to: &Ref) -> Code {
-        let output = dotted(path);
-        if generator::outputs(&type_name.into()).contains(&output.as_str()) {
-            let members = vec![
-                Member::property("genLabel", Code::text(label)),
-                Member::property("genStack", self.existing("StackResolvable", stack)),
-                Member::property("output", Code::text(output)),
-            ];
-            return Code::New(ClassName::Of(self.symbols.formae(), "GeneratorOutput".into()), members);
-        }
-        let class = if to.json.is_some() { "SecretValueResolvable" } else { "Resolvable" };
-        let mut members = Vec::new();
-        let mut say =
-            |name: &str, value| members.push(Member::from(MemberKind::Property(name.into(), value)));
-        say("label", Code::text(label));
-        let prefix = if platform::is_platform_type(type_name) { platform::PREFIX } else { "" };
-        say("type", Code::text(format!("{prefix}{type_name}")));
-        say("stack", Code::text(stack));
-        if !path.segments().is_empty() {
-            say("property", Code::text(dotted(path)));
-        }
-        if let Some(json) = &to.json {
-            say("jsonPath", Code::text(dotted(json)));
-        } else if to.visibility == Visibility::Opaque {
-            say("visibility", Code::text("Opaque"));
-        }
-        Code::New(ClassName::Of(self.symbols.formae(), class.into()), members)
+    let class = if to.json.is_some() { "SecretValueResolvable" } else { "Resolvable" };
+    let mut members = Vec::new();
+    let mut say = |name: &str, value| members.push(Member::property(name, value));
+    say("label", Code::text(label));
+    let prefix = if platform::is_platform_type(type_name) { platform::PREFIX } else { "" };
+    say("type", Code::text(format!("{prefix}{type_name}")));
+    say("stack", Code::text(stack));
+    if !path.segments().is_empty() {
+        say("property", Code::text(dotted(path)));
     }
+    if let Some(json) = &to.json {
+        say("jsonPath", Code::text(dotted(json)));
+    } else if to.visibility == Visibility::Opaque {
+        say("visibility", Code::text("Opaque"));
+    }
+    Code::of_formae(class, members)
 }
 
 /// Writes a reference using the class's accessor for the property, or for the nearest property that contains

@@ -102,7 +102,7 @@ impl ValueWriter<'_, '_> {
     fn lifecycle(&mut self, lifecycle: &Lifecycle) -> [(&'static str, Vec<Member>); 2] {
         let dependencies = lifecycle.depends_on.iter().map(|on| match self.referred(&Ref::to(on.clone())) {
             Ok(written) => Member { notes: written.notes, what: MemberKind::Element(written.code) },
-            Err(why) => Member::from(MemberKind::Nothing).noted(why),
+            Err(why) => Member::note(why),
         });
         let paths = lifecycle
             .ignore_changes

@@ -26,20 +26,15 @@ pub(super) struct Import {
 pub(super) struct Symbols {
     all: Vec<SymbolKind>,
     imports: HashMap<Import, Symbol>,
-    formae: Symbol,
 }
 
 impl Symbols {
     pub(super) fn new(formae: &str) -> Self {
-        let mut symbols = Self { all: Vec::new(), imports: HashMap::new(), formae: Symbol(0) };
+        let mut symbols = Self { all: Vec::new(), imports: HashMap::new() };
         let path = "@formae/formae.pkl".to_owned();
-        symbols.formae = symbols.import(Import { path, written: format!("{formae}formae.pkl") });
+        // The first symbol is `FORMAE`.
+        symbols.import(Import { path, written: format!("{formae}formae.pkl") });
         symbols
-    }
-
-    /// The symbol of the `formae.pkl` module.
-    pub(super) fn formae(&self) -> Symbol {
-        self.formae
     }
 
     /// Returns the symbol of an import, adding it if it is new.

@@ -6,6 +6,9 @@ use std::sync::Arc;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub(super) struct Symbol(pub(super) usize);
 
+/// The symbol of the `formae.pkl` module.
+pub(super) const FORMAE: Symbol = Symbol(0);
+
 /// An expression.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Code {
@@ -17,8 +20,7 @@ pub(super) enum Code {
     /// A string with interpolated expressions.
     Interpolated(Vec<Piece>),
     Name(Symbol),
-    /// A duration in seconds.
-    Seconds(i64),
+
     /// `subject.name`.
     Member(Box<Code>, Arc<str>),
     /// `subject.name(arguments)`, or a call of a built-in function.
@@ -76,6 +78,11 @@ impl Member {
         MemberKind::Property(name.into(), value).into()
     }
 
+    /// A comment that stands in place of a member.
+    pub(super) fn note(note: String) -> Self {
+        Self::from(MemberKind::Nothing).noted(note)
+    }
+
     /// Adds a comment before the member.
     pub(super) fn noted(mut self, note: impl Into<String>) -> Self {
         self.notes.push(note.into());
@@ -94,6 +101,25 @@ impl Code {
         Self::Text(text.into())
     }
 
+    /// `new formae.CLASS { … }`.
+    pub(super) fn of_formae(class: &str, members: Vec<Member>) -> Self {
+        Self::New(ClassName::Of(FORMAE, class.into()), members)
+    }
+
+    /// A reference of this class to a stack, target or policy that exists already.
+    pub(super) fn existing(class: &str, label: &str) -> Self {
+        Self::of_formae(class, vec![Member::property("label", Self::text(label))])
+    }
+
+    /// `formae.FUNCTION(argument)`.
+    pub(super) fn formae(function: &str, argument: Self) -> Self {
+        Self::Name(FORMAE).call(function, vec![argument])
+    }
+
+    pub(super) fn seconds(seconds: i64) -> Self {
+        Self::Int(seconds).member("s")
+    }
+
     pub(super) fn member(self, name: impl Into<Arc<str>>) -> Self {
         Self::Member(Box::new(self), name.into())
     }
@@ -110,13 +136,7 @@ pub(super) fn names_in<'c>(
     visit: &mut impl FnMut(Symbol, &[&'c str]),
 ) {
     match code {
-        Code::Null
-        | Code::Bool(_)
-        | Code::Int(_)
-        | Code::Float(_)
-        | Code::Text(_)
-        | Code::Seconds(_)
-        | Code::Read(_) => {}
+        Code::Null | Code::Bool(_) | Code::Int(_) | Code::Float(_) | Code::Text(_) | Code::Read(_) => {}
         Code::Interpolated(pieces) => {
             for piece in pieces {
                 if let Piece::Code(code) = piece {

@@ -174,7 +174,7 @@ impl ValueWriter<'_, '_> {
                 Ok(Code::Bool(*truth).into())
             }
             Observed::Plain(Json::Number(number)) => number_of(number, shape).map(Into::into),
-            Observed::Plain(Json::String(text)) => self.text(text, shape),
+            Observed::Plain(Json::String(text)) => Self::text(text, shape),
             Observed::Plain(Json::Bool(_)) => Err(Unwritable::new("its type does not accept a boolean")),
         }
     }
@@ -254,13 +254,8 @@ impl ValueWriter<'_, '_> {
         self.mismatched_paths.iter().any(|doubt| is_below(doubt, &self.path.join(".")) && !is_handled(doubt))
     }
 
-    /// Writes the call `formae.FUNCTION(argument)`.
-    pub(super) fn formae(&self, function: &str, argument: Code) -> Code {
-        Code::Name(self.symbols.formae()).call(function, vec![argument])
-    }
-
     /// Writes a string, wrapped in `formae.value` or `formae.embed` if the type accepts only those.
-    fn text(&mut self, text: &str, shape: &TypeShape) -> WriteResult {
+    fn text(text: &str, shape: &TypeShape) -> WriteResult {
         if formwork_forma_model::references::has_frame(text) {
             return Err(Unwritable::new("it contains a separator that is reserved for references"));
         }
@@ -270,10 +265,10 @@ impl ValueWriter<'_, '_> {
             return Ok(Code::text(text).into());
         }
         if takes(shape, &[Kind::Secret]) {
-            return Ok(self.formae("value", Code::text(text)).into());
+            return Ok(Code::formae("value", Code::text(text)).into());
         }
         if takes(shape, &[Kind::Embedded]) {
-            return Ok(self.formae("embed", Code::text(text)).into());
+            return Ok(Code::formae("embed", Code::text(text)).into());
         }
         Err(Unwritable::new("its type does not accept this string"))
     }
@@ -303,15 +298,18 @@ impl ValueWriter<'_, '_> {
             return Err(Unwritable { is_secret: true, ..Unwritable::new(message) });
         }
         let (code, flag, note) = if holds && keeps {
-            let kept = self.formae("value", Code::text("")).member("opaque").member("hashed");
+            let kept = Code::formae("value", Code::text("")).member("opaque").member("hashed");
             (kept, None, "A secret: the resource keeps its current value.".to_owned())
         } else {
             let flag = self.flag();
             let read = Code::Read(format!("prop:{flag}").into());
             let wraps = holds && (once || at.secret || !at.write_only || !is_text);
-            let code = if wraps || embeds { self.formae("value", read).member("opaque") } else { read };
-            let code =
-                if embeds { self.formae("embed", Code::Interpolated(vec![Piece::Code(code)])) } else { code };
+            let code = if wraps || embeds { Code::formae("value", read).member("opaque") } else { read };
+            let code = if embeds {
+                Code::formae("embed", Code::Interpolated(vec![Piece::Code(code)]))
+            } else {
+                code
+            };
             let note = format!("A secret, which is not included: set `{flag}` in a `--var-file`.");
             (code, Some(flag), note)
         };
@@ -349,7 +347,7 @@ impl ValueWriter<'_, '_> {
             Observed::Leaf(ObservedLeaf::Secret) => self.secret(shape, true, at),
             Observed::Plain(Json::String(_)) if at.secret => self.secret(shape, true, at),
             Observed::Plain(Json::String(text)) if holds => {
-                Ok(self.formae("value", Code::text(text.as_str())).member("setOnce").into())
+                Ok(Code::formae("value", Code::text(text.as_str())).member("setOnce").into())
             }
             inner => self.write(inner, shape, at),
         }
