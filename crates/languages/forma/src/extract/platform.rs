@@ -2,8 +2,7 @@
 
 use super::write::PackageShapes;
 use super::{
-    ClassShape, DeclaredClass, ExtractError, ResourceDescriptor, SchemaPackage, evaluated, program_with,
-    with_objects,
+    ClassShape, ExtractError, ResourceDescriptor, SchemaPackage, evaluated, instantiated, program_with,
 };
 use crate::package::{PackageReader, SCHEME};
 pub use crate::platform::PACKAGE;
@@ -17,9 +16,8 @@ use pkl_core::{Evaluator, EvaluatorBuilder, ModuleSource};
 /// The module can't be evaluated.
 pub fn shapes() -> Result<PackageShapes, ExtractError> {
     let evaluator = evaluator();
-    let declared: Vec<DeclaredClass> = evaluated(&evaluator, &program("writer"), "Declared")?;
-    let mut classes: Vec<ClassShape> =
-        evaluated(&evaluator, &with_objects(&package(), &declared), "Classes")?;
+    let program = instantiated(&evaluator, &package(), &program("writer"))?;
+    let mut classes: Vec<ClassShape> = evaluated(&evaluator, &program, "Classes")?;
     for class in &mut classes {
         class.type_name = class.type_name.as_deref().map(|name| type_name(name).to_owned());
     }

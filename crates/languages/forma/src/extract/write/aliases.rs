@@ -41,14 +41,11 @@ fn candidate(import: &str, depth: usize) -> String {
     for segment in above {
         let name = sanitized(segment);
         // A version goes at the end, and any other directory at the front.
-        let (part, is_behind) = if is_version(segment) { (&mut version, true) } else { (&mut alias, false) };
-        if is_behind {
-            part.push('_');
-            part.push_str(&name);
+        if is_version(segment) {
+            version.extend(["_", &name]);
         // This skips only a lone package name that equals the file's name, which would give `aws_aws`.
         } else if above.len() > 1 || !segment.starts_with('@') || name != base {
-            part.push_str(&name);
-            part.push('_');
+            alias.extend([&name, "_"]);
         }
     }
     legal(format!("{alias}{base}{version}"))

@@ -2,20 +2,19 @@
 //! from each key's source. If that fails, the configuration is written in the raw form in which it is sent.
 
 use super::index::Class;
-use super::objects::{Members, value_of};
+use super::objects::{Members, is_null, value_of};
 use super::tree::{Code, Member, MemberKind};
 use super::values::{Unwritable, ValueContext, ValueWriter, WrittenValue};
-use super::{FoundTarget, Loss, Observed};
+use super::{FoundTarget, Loss};
 use crate::extract::{Alternative, Kind, SourceShape};
-use formwork_core_model::{Json, same};
+use formwork_core_model::same;
 
 impl ValueWriter<'_, '_> {
     /// Writes a target.
     pub(super) fn target_of(&mut self, target: &FoundTarget) -> Result<Code, Unwritable> {
         let mut members = vec![Member::property("label", Code::text(target.label.as_str()))];
-        let config: Members = target.config.members().unwrap_or_default();
-        let config = config.into_iter().filter(|(_, value)| !matches!(value, Observed::Plain(Json::Null)));
-        let config: Members = config.collect();
+        let mut config: Members = target.config.members().unwrap_or_default();
+        config.retain(|(_, value)| !is_null(value));
         // If an earlier attempt evaluated to other values, skip the classes and write the raw form.
         let classes =
             if self.mismatched_paths.is_empty() { self.index.configs(&target.namespace) } else { &[] };

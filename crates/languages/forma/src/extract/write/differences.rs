@@ -1,6 +1,7 @@
 //! Checks generated Pkl: finds the differences between an evaluated declaration (`written`) and the values of the
 //! existing resource that it was written from (`source`).
 
+use super::objects::is_null;
 use super::{Observed, ObservedLeaf, ObservedPart, UNMANAGED, elements, from_declared};
 use crate::extract::{FieldHint, Fields};
 use formwork_core_model::{Expr, Json, Ref, RefPath, RefTarget, same};
@@ -154,10 +155,6 @@ impl Comparison<'_> {
 }
 
 type Object = IndexMap<std::sync::Arc<str>, Observed>;
-
-fn is_null(value: &Observed) -> bool {
-    value.as_plain().is_some_and(Json::is_null)
-}
 
 /// Removes the `setOnce` wrappers around a value.
 fn without_once(value: &Observed) -> &Observed {

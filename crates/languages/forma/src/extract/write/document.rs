@@ -13,33 +13,24 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::convert::Infallible;
 use std::sync::Arc;
 
-/// Whether a type can be extracted, with its settable fields if so.
-enum Extractable {
-    Yes(Fields),
-    No,
-}
-
 /// Returns the resources of extractable types, with only their settable properties, and reports the others.
 pub fn declarable(
     resources: Vec<FoundResource>,
     types: &[ResourceDescriptor],
     reports: &mut Vec<Report>,
 ) -> Vec<FoundResource> {
-    let fields = ByType::new(types, |descriptor| {
-        if descriptor.schema.extractable {
-            Extractable::Yes(Fields::from_schema(&descriptor.schema))
-        } else {
-            Extractable::No
-        }
+    // A type that is not extractable has no settable fields.
+    let fields = ByType::new(types, |ResourceDescriptor { schema, .. }| {
+        schema.extractable.then(|| Fields::from_schema(schema))
     });
     let mut kept = Vec::with_capacity(resources.len());
     for resource in resources {
         match fields.get(&resource) {
             None => reports.push(omission_report(&resource, no_schema(&resource))),
-            Some(Extractable::No) => reports.push(omission_report(&resource, NOT_EXTRACTABLE.to_owned())),
+            Some(None) => reports.push(omission_report(&resource, NOT_EXTRACTABLE.to_owned())),
             // A managed resource's properties were declared, so they need no filtering.
-            Some(Extractable::Yes(_)) if resource.managed_stack().is_some() => kept.push(resource),
-            Some(Extractable::Yes(fields)) => {
+            Some(Some(_)) if resource.managed_stack().is_some() => kept.push(resource),
+            Some(Some(fields)) => {
                 reports.extend(undeclarable_report(&resource));
                 kept.push(FoundResource {
                     properties: settable(&resource.properties, "", fields),

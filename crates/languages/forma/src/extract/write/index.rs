@@ -85,12 +85,9 @@ impl<'a> Index<'a> {
     /// excluded. Without a version, the class that all versions share comes first.
     pub(super) fn of_resource(&self, resource: &FoundResource) -> Vec<Class<'a>> {
         let classes = self.of_type(resource.type_name.as_str()).iter().copied();
-        let mut classes: Vec<_> = classes
-            .filter(|class| resource.is_of(class.shape.module.as_deref().and_then(Narrowing::version_of)))
-            .collect();
+        let mut classes: Vec<_> = classes.filter(|class| resource.is_of(class.version())).collect();
         if resource.version.is_none() {
-            classes
-                .sort_by_key(|class| class.shape.module.as_deref().and_then(Narrowing::version_of).is_some());
+            classes.sort_by_key(|class| class.version().is_some());
         }
         classes
     }
@@ -107,12 +104,15 @@ impl Class<'_> {
         std::ptr::eq(self.shape, other.shape)
     }
 
+    /// The version of the API whose tree has the class's module.
+    fn version(&self) -> Option<&str> {
+        self.shape.module.as_deref().and_then(Narrowing::version_of)
+    }
+
     /// Compares the API versions of two classes. A class without a version is the lower one.
     fn version_compared(&self, other: &Self) -> std::cmp::Ordering {
-        let version =
-            |class: &Self| class.shape.module.as_deref().and_then(Narrowing::version_of).map(str::to_owned);
-        match (version(self), version(other)) {
-            (Some(own), Some(others)) => version_order(&own, &others),
+        match (self.version(), other.version()) {
+            (Some(own), Some(others)) => version_order(own, others),
             (own, others) => own.is_some().cmp(&others.is_some()),
         }
     }

@@ -275,7 +275,7 @@ pub(super) fn value_of<'m>(members: &'m Members, key: &str) -> Option<&'m Observ
     members.iter().find(|(name, value)| **name == *key && !is_null(value)).map(|(_, value)| value)
 }
 
-fn is_null(value: &Observed) -> bool {
+pub(super) fn is_null(value: &Observed) -> bool {
     matches!(value, Observed::Plain(Json::Null))
 }
 

@@ -1,6 +1,7 @@
 //! Writes the declaration of an existing resource as Pkl.
 
 use super::index::Class;
+use super::objects::is_null;
 use super::tree::{Code, Member, MemberKind};
 use super::values::{Unwritable, ValueContext, ValueWriter, WriteFindings};
 use super::{FoundResource, Observed, Report, elements};
@@ -31,7 +32,7 @@ impl ValueWriter<'_, '_> {
         head: &Head<'_>,
     ) -> Result<Code, Unwritable> {
         let properties = resource.properties.members();
-        let Some(properties) = properties.or_else(|| is_nothing(&resource.properties).then(Vec::new)) else {
+        let Some(properties) = properties.or_else(|| is_null(&resource.properties).then(Vec::new)) else {
             return Err(Unwritable::new("its properties are not an object"));
         };
         let classes = self.index.of_resource(resource);
@@ -67,10 +68,9 @@ impl ValueWriter<'_, '_> {
         let is_own = |name: &str| {
             body.iter().any(|member| matches!(&member.what, MemberKind::Property(own, _) if **own == *name))
         };
-        let common: Vec<_> = common.into_iter().filter(|(name, _)| !is_own(name)).collect();
-        let common = common
-            .into_iter()
-            .filter_map(|(name, value)| Some(Member::from(MemberKind::Property(name.into(), value?))));
+        let common = common.into_iter().filter(|(name, _)| !is_own(name));
+        let common: Vec<_> =
+            common.filter_map(|(name, value)| Some(Member::property(name, value?))).collect();
         let mut options = flags(head.safeguards);
         options.extend(head.import_id.map(|id| Member::property("importId", Code::text(id.as_str()))));
         if let Some(holders) = &resource.holds_only_secret {
@@ -95,7 +95,7 @@ impl ValueWriter<'_, '_> {
         }
         let has_options = !options.is_empty() && !is_own("formwork");
         let options = has_options.then(|| MemberKind::Amended("formwork".into(), options).into());
-        Ok(Code::New(name, common.chain(options).chain(lifecycle).chain(body).collect()))
+        Ok(Code::New(name, common.into_iter().chain(options).chain(lifecycle).chain(body).collect()))
     }
 
     /// The entries of `dependsOn` and `ignoreChanges`.
@@ -121,11 +121,6 @@ pub(super) fn flags(safeguards: Safeguards) -> Vec<Member> {
 /// The reason for leaving out a resource whose type is unknown.
 pub(super) fn no_schema(resource: &FoundResource) -> String {
     format!("no schema has its type `{}`", resource.type_name)
-}
-
-/// Whether the properties are null, which counts as an empty object.
-fn is_nothing(properties: &Observed) -> bool {
-    matches!(properties, Observed::Plain(Json::Null))
 }
 
 /// The reports for the losses in a resource.
