@@ -81,6 +81,18 @@ impl<L> Tree<L> {
         }
     }
 
+    /// The value as JSON, with the result of `convert` in place of each leaf.
+    pub fn to_json(&self, convert: &impl Fn(&L) -> Json) -> Json {
+        match self {
+            Self::Plain(value) => value.clone(),
+            Self::Leaf(leaf) => convert(leaf),
+            Self::Array(items) => items.iter().map(|item| item.to_json(convert)).collect(),
+            Self::Object(members) => {
+                members.iter().map(|(key, member)| (key.to_string(), member.to_json(convert))).collect()
+            }
+        }
+    }
+
     /// Visits every leaf with its path, depth first, in order.
     pub fn for_each_leaf(&self, visit: &mut impl FnMut(&Path, &L)) {
         self.walk(&mut Path::root(), visit);

@@ -81,32 +81,20 @@ impl Stored {
     /// The value as it compares: references as what they resolved to, secrets as their digest in
     /// a shape that no plain value has.
     pub fn comparable(&self) -> Json {
-        match self {
-            Self::Plain(value) => value.clone(),
-            Self::Leaf(StoredLeaf::Resolved { sent, .. }) => sent.clone(),
-            Self::Leaf(
-                StoredLeaf::Sealed { digest, .. }
-                | StoredLeaf::Digest(digest)
-                | StoredLeaf::Held { digest, .. },
-            ) => digest_marker(*digest),
-            Self::Array(items) => items.iter().map(Self::comparable).collect(),
-            Self::Object(members) => Json::Object(
-                members.iter().map(|(key, member)| (key.to_string(), member.comparable())).collect(),
-            ),
-        }
+        self.to_json(&|leaf| match leaf {
+            StoredLeaf::Resolved { sent, .. } => sent.clone(),
+            StoredLeaf::Sealed { digest, .. }
+            | StoredLeaf::Digest(digest)
+            | StoredLeaf::Held { digest, .. } => digest_marker(*digest),
+        })
     }
 
     /// The value as it may be shown: references resolved, and secrets as `{"no_echo": true}`.
     pub fn masked(&self) -> Json {
-        match self {
-            Self::Plain(value) => value.clone(),
-            Self::Leaf(StoredLeaf::Resolved { sent, .. }) => sent.clone(),
-            Self::Leaf(StoredLeaf::Sealed { .. } | StoredLeaf::Digest(_) | StoredLeaf::Held { .. }) => mask(),
-            Self::Array(items) => items.iter().map(Self::masked).collect(),
-            Self::Object(members) => {
-                Json::Object(members.iter().map(|(key, member)| (key.to_string(), member.masked())).collect())
-            }
-        }
+        self.to_json(&|leaf| match leaf {
+            StoredLeaf::Resolved { sent, .. } => sent.clone(),
+            StoredLeaf::Sealed { .. } | StoredLeaf::Digest(_) | StoredLeaf::Held { .. } => mask(),
+        })
     }
 }
 
@@ -137,22 +125,17 @@ impl Planned {
 
     /// The value as it may be shown: secrets masked, an unknown as `{"ref": "Label"}`.
     pub fn masked(&self) -> Json {
-        match self {
-            Self::Plain(value) => value.clone(),
-            Self::Leaf(
-                PlannedLeaf::Secret(_) | PlannedLeaf::Kept(_) | PlannedLeaf::Unknown { secret: true, .. },
-            ) => mask(),
-            Self::Leaf(PlannedLeaf::Unknown { from, .. }) => match from.as_slice() {
+        self.to_json(&|leaf| match leaf {
+            PlannedLeaf::Secret(_) | PlannedLeaf::Kept(_) | PlannedLeaf::Unknown { secret: true, .. } => {
+                mask()
+            }
+            PlannedLeaf::Unknown { from, .. } => match from.as_slice() {
                 [only] => serde_json::json!({ "ref": only.to_string() }),
                 several => {
                     serde_json::json!({ "ref": several.iter().map(ToString::to_string).collect::<Vec<_>>() })
                 }
             },
-            Self::Array(items) => items.iter().map(Self::masked).collect(),
-            Self::Object(members) => {
-                Json::Object(members.iter().map(|(key, member)| (key.to_string(), member.masked())).collect())
-            }
-        }
+        })
     }
 }
 
@@ -163,7 +146,7 @@ pub fn mask() -> Json {
 
 /// How a secret compares: its digest, in an object that data cannot be mistaken for without
 /// knowing the instance key.
-fn digest_marker(digest: Digest) -> Json {
+pub(crate) fn digest_marker(digest: Digest) -> Json {
     serde_json::json!({ "\u{0}digest": serde_json::to_value(digest).unwrap_or_default() })
 }
 

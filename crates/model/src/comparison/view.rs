@@ -159,9 +159,7 @@ impl<'a, L: ComparableLeaf> View<'a, L> {
     pub fn comparable(self) -> Option<Json> {
         match self {
             Self::Json(value) => Some(value.clone()),
-            Self::Digest(digest) => {
-                Some(serde_json::json!({ "\u{0}digest": serde_json::to_value(digest).unwrap_or_default() }))
-            }
+            Self::Digest(digest) => Some(crate::value::digest_marker(digest)),
             Self::Unknown => None,
             Self::Array(_) => self.items().map(Self::comparable).collect(),
             Self::Object(_) => self

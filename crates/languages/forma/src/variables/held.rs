@@ -4,7 +4,7 @@
 //! with an evaluation that has dummy values for the secrets.
 
 use super::replay::Shared;
-use formwork_core_model::{Diagnostic, ErrorCode, Expr, Json, Path};
+use formwork_core_model::{Diagnostic, ErrorCode, Json, Path};
 use formwork_forma_model::expansion::{Expander, Expansion, ExpansionContext, SourceCall};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
@@ -78,18 +78,6 @@ impl Held {
     }
 }
 
-/// A value as plain JSON, with null in place of each secret and reference.
-fn without_leaves(value: &Expr) -> Json {
-    match value {
-        Expr::Plain(plain) => plain.clone(),
-        Expr::Leaf(_) => Json::Null,
-        Expr::Array(items) => items.iter().map(without_leaves).collect(),
-        Expr::Object(members) => {
-            members.iter().map(|(key, member)| (key.to_string(), without_leaves(member))).collect()
-        }
-    }
-}
-
 /// Adds the paths at which two values differ. Collections with other keys or lengths differ as a whole.
 fn add_differences(real: &Json, other: &Json, path: &Path, paths: &mut Vec<Path>) {
     match (real, other) {
@@ -124,7 +112,7 @@ impl Expander for Holding<'_> {
             let seen = if is_real { &mut held.real } else { &mut held.with_dummy_values };
             seen.insert(
                 call.label.to_owned(),
-                Settings { texts: texts.collect(), plain: without_leaves(call.settings) },
+                Settings { texts: texts.collect(), plain: call.settings.to_json(&|_| Json::Null) },
             );
             return Expansion::default();
         }
