@@ -74,12 +74,7 @@ impl Ref {
 
     /// A reference to the native id of a resource in the same stack, as a template's `ref` writes it.
     pub fn native_id(label: impl Into<Label>) -> Self {
-        Self {
-            to: RefTarget::Resource { stack: None, type_name: None, label: label.into() },
-            path: RefPath::NativeId,
-            json: None,
-            visibility: Visibility::Clear,
-        }
+        Self::to(RefTarget::Resource { stack: None, type_name: None, label: label.into() })
     }
 }
 

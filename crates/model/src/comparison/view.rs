@@ -8,33 +8,26 @@ use std::sync::Arc;
 /// A leaf type that can be compared.
 pub trait ComparableLeaf: Leaf {
     /// The form in which this leaf is compared.
-    fn as_view(&self) -> LeafView<'_>;
-}
-
-/// The form in which a leaf is compared.
-pub enum LeafView<'a> {
-    Json(&'a Json),
-    Digest(Digest),
-    Unknown,
+    fn as_view(&self) -> View<'_, Self>;
 }
 
 impl ComparableLeaf for PlannedLeaf {
     /// A secret is compared by its digest, whether it is sent or kept by the provider.
-    fn as_view(&self) -> LeafView<'_> {
+    fn as_view(&self) -> View<'_, Self> {
         match self {
-            Self::Unknown { .. } => LeafView::Unknown,
-            Self::Secret(digest) | Self::Kept(digest) => LeafView::Digest(*digest),
+            Self::Unknown { .. } => View::Unknown,
+            Self::Secret(digest) | Self::Kept(digest) => View::Digest(*digest),
         }
     }
 }
 
 impl ComparableLeaf for StoredLeaf {
-    fn as_view(&self) -> LeafView<'_> {
+    fn as_view(&self) -> View<'_, Self> {
         match self {
             // A reference is unchanged if it resolves to what was sent.
-            Self::Resolved { sent, .. } => LeafView::Json(sent),
+            Self::Resolved { sent, .. } => View::Json(sent),
             Self::Sealed { digest, .. } | Self::Digest(digest) | Self::Held { digest, .. } => {
-                LeafView::Digest(*digest)
+                View::Digest(*digest)
             }
         }
     }
@@ -69,11 +62,7 @@ impl<'a, L: ComparableLeaf> View<'a, L> {
             Tree::Plain(value) => Self::Json(value),
             Tree::Array(items) => Self::Array(items),
             Tree::Object(members) => Self::Object(members),
-            Tree::Leaf(leaf) => match leaf.as_view() {
-                LeafView::Json(value) => Self::Json(value),
-                LeafView::Digest(digest) => Self::Digest(digest),
-                LeafView::Unknown => Self::Unknown,
-            },
+            Tree::Leaf(leaf) => leaf.as_view(),
         }
     }
 

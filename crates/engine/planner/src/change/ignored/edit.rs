@@ -1,6 +1,6 @@
 //! Puts values into a tree, and takes them out.
 
-use crate::change::view::{ComparableLeaf, LeafView};
+use crate::change::view::{ComparableLeaf, View};
 use formwork_core_model::{Json, Path, Segment, Tree};
 use indexmap::IndexMap;
 use std::sync::Arc;
@@ -51,7 +51,7 @@ fn put<L: ComparableLeaf>(
 /// Replaces a resolved reference with its value, and returns any other tree unchanged.
 fn opened<L: ComparableLeaf>(tree: Tree<L>) -> Tree<L> {
     if let Tree::Leaf(leaf) = &tree
-        && let LeafView::Json(value) = leaf.as_view()
+        && let View::Json(value) = leaf.as_view()
     {
         return Tree::Plain(value.clone());
     }
