@@ -1,6 +1,6 @@
 //! The announcement in which a plugin's process describes itself during the handshake.
 
-use super::value::{WireError, non_empty, present};
+use super::value::{WireError, enum_or, non_empty, present, same_enum};
 use super::{PROTOCOL, path, pb};
 use crate::{
     FilterCondition, LabelConfig, MatchFilter, PluginType, RateLimitConfig, RateLimitScope, ResourcePlugin,
@@ -131,33 +131,11 @@ impl TryFrom<pb::PluginType> for PluginType {
     }
 }
 
-/// Converts an enum to and from its protobuf counterpart, whose `Unspecified` selects a default.
-macro_rules! rule_enum {
-    ($name:ident of $field:literal { $($variant:ident)* }) => {
-        impl From<$name> for pb::$name {
-            fn from(rule: $name) -> Self {
-                match rule { $($name::$variant => Self::$variant,)* }
-            }
-        }
-
-        impl pb::$name {
-            /// Decodes the rule; `usual` if it is unspecified.
-            fn read(value: i32, usual: $name) -> Result<$name, WireError> {
-                match Self::try_from(value) {
-                    Ok(Self::Unspecified) => Ok(usual),
-                    $(Ok(Self::$variant) => Ok($name::$variant),)*
-                    Err(_) => Err(WireError::Unknown { field: $field, value }),
-                }
-            }
-        }
-    };
-}
-
-rule_enum! { RetryRule of "capabilities.retry" { ByCode Never } }
-rule_enum! { Replacement of "capabilities.replacement" { Declared Discovered } }
-rule_enum! { WriteOnlyRule of "capabilities.write_only" { Digest AlwaysSend } }
-rule_enum! { SecretKeeping of "capabilities.secrets" { Provider Ledger } }
-rule_enum! { Concurrency of "capabilities.concurrency" { Serial Parallel } }
+same_enum! { RetryRule of "capabilities.retry" { ByCode Never } }
+same_enum! { Replacement of "capabilities.replacement" { Declared Discovered } }
+same_enum! { WriteOnlyRule of "capabilities.write_only" { Digest AlwaysSend } }
+same_enum! { SecretKeeping of "capabilities.secrets" { Provider Ledger } }
+same_enum! { Concurrency of "capabilities.concurrency" { Serial Parallel } }
 
 impl From<&TypeCapabilities> for pb::TypeCapabilities {
     fn from(capabilities: &TypeCapabilities) -> Self {
@@ -216,17 +194,17 @@ impl TryFrom<pb::TypeCapabilities> for TypeCapabilities {
         Ok(Self {
             read: message.read.unwrap_or(usual.read),
             list: message.list.unwrap_or(usual.list),
-            retry: pb::RetryRule::read(message.retry, usual.retry)?,
+            retry: enum_or(message.retry, pb::RetryRule::read, usual.retry)?,
             lookup: message.lookup.map_or(Ok(usual.lookup), read_lookup)?,
-            replacement: pb::Replacement::read(message.replacement, usual.replacement)?,
-            write_only: pb::WriteOnlyRule::read(message.write_only, usual.write_only)?,
+            replacement: enum_or(message.replacement, pb::Replacement::read, usual.replacement)?,
+            write_only: enum_or(message.write_only, pb::WriteOnlyRule::read, usual.write_only)?,
             on_immutable: message.on_immutable.map_or(Ok(usual.on_immutable), read_immutable)?,
             settle_millis: message.settle_millis.unwrap_or(usual.settle_millis),
             timeout_millis: message.timeout_millis.unwrap_or(usual.timeout_millis),
             validate: message.validate.unwrap_or(usual.validate),
             delete_blockers: message.delete_blockers.unwrap_or(usual.delete_blockers),
-            secrets: pb::SecretKeeping::read(message.secrets, usual.secrets)?,
-            concurrency: pb::Concurrency::read(message.concurrency, usual.concurrency)?,
+            secrets: enum_or(message.secrets, pb::SecretKeeping::read, usual.secrets)?,
+            concurrency: enum_or(message.concurrency, pb::Concurrency::read, usual.concurrency)?,
             outputs: texts(message.outputs),
             credential_outputs: texts(message.credential_outputs),
             iam: None,

@@ -4,7 +4,7 @@
 use super::pb;
 use super::value::{
     WireError, decode_json, decode_optional, decode_secret, encode_json, encode_secret, non_empty,
-    optional_non_empty, present,
+    optional_non_empty, present, same_enum,
 };
 use crate::{
     CallContext, Contents, ContentsRequest, DeleteReplacedRequest, DeleteRequest, Fate, ManagedObject,
@@ -14,18 +14,15 @@ use formwork_model::Json;
 /// The relation of an object that stays, and so takes no others along. A field would break callers that construct the message.
 const STAYS: &str = "$stays";
 
+same_enum! { Fate of "fate" { Deleted DeletedElsewhere Remains } }
+
 impl From<ManagedObject> for pb::ManagedObject {
     fn from(object: ManagedObject) -> Self {
-        let fate = match object.fate {
-            Fate::Deleted => pb::Fate::Deleted,
-            Fate::DeletedElsewhere => pb::Fate::DeletedElsewhere,
-            Fate::Remains => pb::Fate::Remains,
-        };
         let unless_null = |properties: &Json| (!properties.is_null()).then(|| encode_json(properties));
         Self {
             resource_type: object.resource_type.to_string(),
             native_id: object.native_id.as_ref().map(ToString::to_string),
-            fate: fate.into(),
+            fate: pb::Fate::from(object.fate).into(),
             prior_properties: unless_null(&object.prior_properties),
             desired_properties: unless_null(&object.desired_properties),
         }
@@ -36,13 +33,7 @@ impl TryFrom<pb::ManagedObject> for ManagedObject {
     type Error = WireError;
 
     fn try_from(message: pb::ManagedObject) -> Result<Self, WireError> {
-        let fate = match pb::Fate::try_from(message.fate) {
-            Ok(pb::Fate::Deleted) => Fate::Deleted,
-            Ok(pb::Fate::DeletedElsewhere) => Fate::DeletedElsewhere,
-            Ok(pb::Fate::Remains) => Fate::Remains,
-            Ok(pb::Fate::Unspecified) => return Err(WireError::Missing { field: "fate" }),
-            Err(_) => return Err(WireError::Unknown { field: "fate", value: message.fate }),
-        };
+        let fate = pb::Fate::read(message.fate)?;
         let prior = decode_optional("prior_properties", message.prior_properties.as_deref())?;
         let desired = decode_optional("desired_properties", message.desired_properties.as_deref())?;
         Ok(Self {

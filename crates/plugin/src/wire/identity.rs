@@ -1,7 +1,7 @@
 //! Protobuf conversions for `IdentifyObjects`, with which Formwork recognises one object in two resources.
 
 use super::pb;
-use super::value::{WireError, decode_json, encode_json, non_empty};
+use super::value::{WireError, decode_json, encode_json, non_empty, same_enum};
 use crate::{
     AttributeRole, CallContext, IdentifyRequest, IdentifyingAttribute, ObjectIdentity, ResourceProperties,
 };
@@ -31,14 +31,11 @@ impl TryFrom<pb::IdentifyRequest> for (CallContext, IdentifyRequest) {
     }
 }
 
+same_enum! { AttributeRole of "role" { OwnName Name Id Parent } }
+
 impl From<IdentifyingAttribute> for pb::IdentifyingAttribute {
     fn from(attribute: IdentifyingAttribute) -> Self {
-        let role = match attribute.role {
-            AttributeRole::OwnName => pb::AttributeRole::OwnName,
-            AttributeRole::Name => pb::AttributeRole::Name,
-            AttributeRole::Id => pb::AttributeRole::Id,
-            AttributeRole::Parent => pb::AttributeRole::Parent,
-        };
+        let role = pb::AttributeRole::from(attribute.role);
         Self { name: attribute.name, value: encode_json(&attribute.value), role: role.into() }
     }
 }
@@ -47,14 +44,7 @@ impl TryFrom<pb::IdentifyingAttribute> for IdentifyingAttribute {
     type Error = WireError;
 
     fn try_from(message: pb::IdentifyingAttribute) -> Result<Self, WireError> {
-        let role = match pb::AttributeRole::try_from(message.role) {
-            Ok(pb::AttributeRole::OwnName) => AttributeRole::OwnName,
-            Ok(pb::AttributeRole::Name) => AttributeRole::Name,
-            Ok(pb::AttributeRole::Id) => AttributeRole::Id,
-            Ok(pb::AttributeRole::Parent) => AttributeRole::Parent,
-            Ok(pb::AttributeRole::Unspecified) => return Err(WireError::Missing { field: "role" }),
-            Err(_) => return Err(WireError::Unknown { field: "role", value: message.role }),
-        };
+        let role = pb::AttributeRole::read(message.role)?;
         Ok(Self { name: message.name, value: decode_json("value", &message.value)?, role })
     }
 }

@@ -1,7 +1,7 @@
 //! Converts the results and errors of calls to and from protobuf messages.
 
 use super::value::{
-    WireError, decode_json, decode_optional, encode_json, non_empty, optional_non_empty, present,
+    WireError, decode_json, decode_optional, encode_json, non_empty, optional_non_empty, present, same_enum,
 };
 use super::{pb, request};
 use crate::{
@@ -10,31 +10,10 @@ use crate::{
 };
 use formwork_model::{ErrorCode, Json, OperationErrorCode};
 
-/// Converts an enum to and from its protobuf counterpart, whose `Unspecified` is an error.
-macro_rules! same_enum {
-    ($ours:ident = $theirs:ident of $field:literal { $($variant:ident)* }) => {
-        impl From<$ours> for pb::$theirs {
-            fn from(ours: $ours) -> Self {
-                match ours { $($ours::$variant => Self::$variant,)* }
-            }
-        }
-
-        impl pb::$theirs {
-            fn read(value: i32) -> Result<$ours, WireError> {
-                match Self::try_from(value) {
-                    $(Ok(Self::$variant) => Ok($ours::$variant),)*
-                    Ok(Self::Unspecified) => Err(WireError::Missing { field: $field }),
-                    Err(_) => Err(WireError::Unknown { field: $field, value }),
-                }
-            }
-        }
-    };
-}
-
-same_enum! { Operation = Operation of "operation" { Create Read Update Delete CheckStatus } }
-same_enum! { OperationStatus = OperationStatus of "operation_status" { Success Failure InProgress Pending } }
+same_enum! { Operation of "operation" { Create Read Update Delete CheckStatus } }
+same_enum! { OperationStatus of "operation_status" { Success Failure InProgress Pending } }
 same_enum! {
-    OperationErrorCode = OperationErrorCode of "error_code" {
+    OperationErrorCode of "error_code" {
         NotFound AlreadyExists InvalidRequest AccessDenied Throttling ServiceUnavailable InternalFailure
         NotStabilized
     }

@@ -1,22 +1,19 @@
 //! Protobuf conversions for `ReviewChange`, with which a plugin warns about or rejects a planned change.
 
 use super::value::{
-    WireError, decode_json, decode_optional, decode_secret, encode_json, encode_secret, non_empty,
+    WireError, decode_json, decode_optional, decode_secret, encode_json, encode_secret, non_empty, same_enum,
 };
 use super::{path, pb};
 use crate::{CallContext, ChangeKind, Review, ReviewRequest};
 use formwork_model::Secret;
 
+same_enum! { ChangeKind of "kind" { Update Replace Delete } }
+
 impl From<(&CallContext, ReviewRequest)> for pb::ReviewRequest {
     fn from((context, request): (&CallContext, ReviewRequest)) -> Self {
-        let kind = match request.kind {
-            ChangeKind::Update => pb::ChangeKind::Update,
-            ChangeKind::Replace => pb::ChangeKind::Replace,
-            ChangeKind::Delete => pb::ChangeKind::Delete,
-        };
         Self {
             context: Some(context.into()),
-            kind: kind.into(),
+            kind: pb::ChangeKind::from(request.kind).into(),
             resource_type: request.resource_type.to_string(),
             native_id: request.native_id.to_string(),
             target_config: encode_secret(&request.target_config),
@@ -32,13 +29,7 @@ impl TryFrom<pb::ReviewRequest> for (CallContext, ReviewRequest) {
     type Error = WireError;
 
     fn try_from(message: pb::ReviewRequest) -> Result<Self, WireError> {
-        let kind = match pb::ChangeKind::try_from(message.kind) {
-            Ok(pb::ChangeKind::Update) => ChangeKind::Update,
-            Ok(pb::ChangeKind::Replace) => ChangeKind::Replace,
-            Ok(pb::ChangeKind::Delete) => ChangeKind::Delete,
-            Ok(pb::ChangeKind::Unspecified) => return Err(WireError::Missing { field: "kind" }),
-            Err(_) => return Err(WireError::Unknown { field: "kind", value: message.kind }),
-        };
+        let kind = pb::ChangeKind::read(message.kind)?;
         let desired = decode_optional("desired_properties", message.desired_properties.as_deref())?;
         let request = ReviewRequest {
             kind,

@@ -52,6 +52,38 @@ impl WireError {
     }
 }
 
+/// Converts an enum to and from its protobuf counterpart, whose `Unspecified` is an error.
+macro_rules! same_enum {
+    ($name:ident of $field:literal { $($variant:ident)* }) => {
+        impl From<$name> for pb::$name {
+            fn from(ours: $name) -> Self {
+                match ours { $($name::$variant => Self::$variant,)* }
+            }
+        }
+
+        impl pb::$name {
+            fn read(value: i32) -> Result<$name, WireError> {
+                match Self::try_from(value) {
+                    $(Ok(Self::$variant) => Ok($name::$variant),)*
+                    Ok(Self::Unspecified) => Err(WireError::Missing { field: $field }),
+                    Err(_) => Err(WireError::Unknown { field: $field, value }),
+                }
+            }
+        }
+    };
+}
+
+pub(super) use same_enum;
+
+/// Decodes an enum with `read`; `usual` if it is unspecified, which protobuf sends as 0.
+pub(super) fn enum_or<T>(
+    value: i32,
+    read: fn(i32) -> Result<T, WireError>,
+    usual: T,
+) -> Result<T, WireError> {
+    if value == 0 { Ok(usual) } else { read(value) }
+}
+
 /// Encodes a value as JSON text.
 pub(super) fn encode_json(value: &Json) -> Vec<u8> {
     // Serialising cannot fail, since keys are strings and numbers are finite. If it did, the other side would reject
