@@ -2,12 +2,11 @@
 //!
 //! A contract is a rule that every plugin must obey. Its verdict is kept (passed), broken or not tried.
 
-use super::caller::Caller;
 use super::report::because;
 use super::{Case, Contract, Report, Verdict};
-use crate::calls::Ended;
+use crate::calls::{Calls, Ended};
 use crate::hints::TypeHints;
-use formwork_model::{ClientToken, Json, NativeId, OperationErrorCode};
+use formwork_model::{ClientToken, Json, NativeId, OperationErrorCode, TypeName};
 use formwork_plugin::{OperationStatus, ProgressResult, ResourcePlugin};
 use formwork_secret::random_bytes;
 use std::collections::BTreeSet;
@@ -17,7 +16,7 @@ const MOST_PAGES: usize = 1000;
 
 /// The run of one case against a plugin.
 pub(super) struct CaseRun<'a> {
-    pub(super) caller: Caller<'a>,
+    pub(super) calls: Calls<'a>,
     pub(super) case: &'a Case,
     hints: &'a TypeHints,
     report: &'a mut Report,
@@ -34,14 +33,9 @@ impl<'a> CaseRun<'a> {
         hints: &'a TypeHints,
         report: &'a mut Report,
     ) -> Self {
-        Self {
-            caller: Caller::new(plugin, case),
-            case,
-            hints,
-            report,
-            noted: BTreeSet::new(),
-            made: Vec::new(),
-        }
+        let Case { type_name, target_config, patience, poll_every, .. } = case;
+        let calls = Calls { plugin, type_name, target_config, patience: *patience, poll_every: *poll_every };
+        Self { calls, case, hints, report, noted: BTreeSet::new(), made: Vec::new() }
     }
 
     /// Runs all checks. Even after a failure, the created objects are deleted and every contract gets a verdict.
@@ -90,9 +84,18 @@ impl<'a> CaseRun<'a> {
         }
     }
 
+    /// Creates an object with the case's properties, but as another type or at another target.
+    pub(super) async fn create_at(
+        &self,
+        type_name: &TypeName,
+        target_config: &Json,
+    ) -> Result<Ended, String> {
+        Calls { type_name, target_config, ..self.calls }.create(&self.case.create, None).await
+    }
+
     /// Creates the object and checks the response. Returns its id and the properties in the response.
     async fn create(&mut self, token: Option<ClientToken>) -> Option<(NativeId, Json)> {
-        let ended = self.caller.create(&self.case.create, token).await;
+        let ended = self.calls.create(&self.case.create, token).await;
         self.remember(&ended);
         let result = self.expect_success(Contract::CreateAnswers, ended)?;
         let (Some(native_id), Some(shown)) = (result.native_id, result.resource_properties) else {
@@ -111,7 +114,7 @@ impl<'a> CaseRun<'a> {
 
     /// Checks that repeating the create with the same client token returns the same object.
     async fn repeat(&mut self, native_id: &NativeId, token: ClientToken) {
-        let again = self.caller.create(&self.case.create, Some(token)).await;
+        let again = self.calls.create(&self.case.create, Some(token)).await;
         self.remember(&again);
         let Some(result) = self.expect_success(Contract::TokenRepeats, again) else { return };
         match result.native_id {
@@ -128,7 +131,7 @@ impl<'a> CaseRun<'a> {
 
     /// Reads the object, and judges `contract` by whether it has the `declared` properties.
     async fn read_back(&mut self, contract: Contract, native_id: &NativeId, declared: &Json) {
-        let found = match self.caller.read(native_id).await {
+        let found = match self.calls.read(native_id, false).await {
             Ok(found) => found,
             Err(instead) => return self.broken(contract, instead),
         };
@@ -149,7 +152,7 @@ impl<'a> CaseRun<'a> {
             self.not_tried(Contract::ReadAfterUpdate, because::NO_UPDATE);
             return native_id;
         };
-        let ended = self.caller.update(&native_id, prior, desired).await;
+        let ended = self.calls.update(&native_id, prior, desired).await;
         self.remember(&ended);
         let Some(result) = self.expect_success(Contract::UpdateAnswers, ended) else {
             self.not_tried(Contract::ReadAfterUpdate, "the update failed");
@@ -174,7 +177,7 @@ impl<'a> CaseRun<'a> {
         }
         let mut expected = BTreeSet::from([native_id.clone()]);
         for sibling in &self.case.siblings {
-            let ended = self.caller.create(sibling, None).await;
+            let ended = self.calls.create(sibling, None).await;
             self.remember(&ended);
             let Some(result) = self.expect_success(Contract::ListIsComplete, ended) else { return };
             expected.extend(result.native_id);
@@ -200,7 +203,7 @@ impl<'a> CaseRun<'a> {
         let mut listed = BTreeSet::new();
         let mut page_token = None;
         for _ in 0..MOST_PAGES {
-            let page = self.caller.list(page_token, 1).await?;
+            let page = self.calls.list(page_token, 1, &self.case.list_parameters).await?;
             for id in page.native_ids {
                 if !listed.insert(id.clone()) {
                     return Err(format!("it lists `{id}` twice"));
@@ -216,7 +219,7 @@ impl<'a> CaseRun<'a> {
 
     /// Deletes the object, and checks that the call succeeds.
     async fn delete(&mut self, native_id: &NativeId) {
-        let ended = self.caller.delete(native_id).await;
+        let ended = self.calls.delete(native_id).await;
         if self.expect_success(Contract::DeleteAnswers, ended).is_some() {
             self.kept(Contract::DeleteAnswers);
         }
@@ -224,7 +227,7 @@ impl<'a> CaseRun<'a> {
 
     /// Checks that, for a deleted object, a read returns `NOT_FOUND`, a delete succeeds and an update fails.
     async fn check_deleted_object(&mut self, native_id: &NativeId) {
-        match self.caller.read(native_id).await {
+        match self.calls.read(native_id, false).await {
             Err(instead) => self.broken(Contract::NotFoundIsACode, instead),
             Ok(found) => match found.error_code {
                 Some(OperationErrorCode::NotFound) => self.kept(Contract::NotFoundIsACode),
@@ -232,7 +235,7 @@ impl<'a> CaseRun<'a> {
                 None => self.broken(Contract::NotFoundIsACode, "it still finds the object"),
             },
         }
-        let again = self.caller.delete(native_id).await;
+        let again = self.calls.delete(native_id).await;
         if self.expect_success(Contract::DeleteIsIdempotent, again).is_some() {
             self.kept(Contract::DeleteIsIdempotent);
         }
@@ -244,7 +247,7 @@ impl<'a> CaseRun<'a> {
         let Some(desired) = &self.case.update else {
             return self.not_tried(contract, because::NO_UPDATE);
         };
-        match self.caller.update(native_id, &self.case.create, desired).await {
+        match self.calls.update(native_id, &self.case.create, desired).await {
             Err(instead) => self.broken(contract, instead),
             Ok(ended) => match (ended.result.operation_status, ended.result.error_code) {
                 (OperationStatus::Failure, Some(_)) => self.kept(contract),
@@ -257,7 +260,7 @@ impl<'a> CaseRun<'a> {
     /// Deletes every object that was created, ignoring failures.
     async fn clean_up(&mut self) {
         for native_id in std::mem::take(&mut self.made) {
-            let _ = self.caller.delete(&native_id).await;
+            let _ = self.calls.delete(&native_id).await;
         }
     }
 

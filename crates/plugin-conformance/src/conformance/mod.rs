@@ -4,7 +4,6 @@
 //! and reports every contract as kept, broken or not applicable. It deletes the objects that it creates, even
 //! after a broken contract.
 
-mod caller;
 mod checks;
 mod listener;
 mod report;

@@ -6,10 +6,11 @@
 use super::Contract;
 use super::checks::CaseRun;
 use super::report::because;
-use crate::calls::Ended;
+use crate::calls::{Calls, Ended};
 use formwork_model::{Json, NativeId, OperationErrorCode, TypeName, same};
 use formwork_plugin::{OperationStatus, ProgressResult, ReadResult};
 use futures_util::future::join_all;
+use std::time::Duration;
 
 /// How many reads are made at once.
 const AT_ONCE: usize = 32;
@@ -21,7 +22,7 @@ const STRANGE: &str = "Grüße, 世界 👩‍🚀 e\u{301} \"two\" 'one' \\ $1 
 impl CaseRun<'_> {
     /// Checks that a read returns the same native id, and that no response shows a write-only property.
     pub(super) async fn check_id_and_write_only(&mut self, native_id: &NativeId, created: &Json) {
-        let read = match self.caller.read(native_id).await {
+        let read = match self.calls.read(native_id, false).await {
             Ok(read) => read,
             Err(instead) => {
                 self.broken(Contract::NativeIdIsStable, instead);
@@ -57,7 +58,7 @@ impl CaseRun<'_> {
     /// Checks that a redacted read leaves out the sensitive properties.
     async fn redact(&mut self, native_id: &NativeId) {
         let contract = Contract::RedactsWhenAsked;
-        let read = match self.caller.read_redacted(native_id).await {
+        let read = match self.calls.read(native_id, true).await {
             Err(instead) => return self.broken(contract, instead),
             Ok(ReadResult { error_code: Some(code), .. }) => {
                 return self.broken(contract, format!("it returns `{code}`"));
@@ -83,7 +84,7 @@ impl CaseRun<'_> {
 
     /// Checks that concurrent reads of one object all return the same.
     pub(super) async fn check_concurrent_reads(&mut self, native_id: &NativeId) {
-        let reads = join_all((0..AT_ONCE).map(|_| self.caller.read(native_id))).await;
+        let reads = join_all((0..AT_ONCE).map(|_| self.calls.read(native_id, false))).await;
         let first = match &reads[0] {
             Ok(first) => first.clone(),
             Err(instead) => return self.broken(Contract::ReadsSideBySide, instead.clone()),
@@ -115,8 +116,10 @@ impl CaseRun<'_> {
         let Some(desired) = &self.case.update else {
             return self.not_tried(contract, because::NO_UPDATE);
         };
-        self.caller.give_up_an_update(native_id, prior, desired).await;
-        match self.caller.read(native_id).await {
+        // Start an update and cancel it almost at once, by dropping its future.
+        let update = self.calls.update(native_id, prior, desired);
+        let _ = tokio::time::timeout(Duration::from_micros(200), update).await;
+        match self.calls.read(native_id, false).await {
             Err(instead) => self.broken(contract, instead),
             Ok(ReadResult { error_code: Some(code), .. }) => {
                 self.broken(contract, format!("a later read returns `{code}`"));
@@ -129,10 +132,11 @@ impl CaseRun<'_> {
     pub(super) async fn check_invalid_requests(&mut self) {
         let unknown = unknown_type(&self.case.type_name);
         let contract = Contract::UnknownTypeFails;
-        let answers = self.caller.create_at(&unknown, &self.case.target_config).await;
+        let answers = self.create_at(&unknown, &self.case.target_config).await;
         self.remember(&answers);
         // Both a read and the create of the unknown type must fail.
-        match self.caller.read_as(&unknown, &"conformance".into()).await {
+        let of_unknown = Calls { type_name: &unknown, ..self.calls };
+        match of_unknown.read(&"conformance".into(), false).await {
             Ok(ReadResult { error_code: None, .. }) => {
                 self.broken(contract, "it reads an object of that type");
             }
@@ -140,7 +144,7 @@ impl CaseRun<'_> {
             Err(instead) => self.broken(contract, instead),
         }
         let wrong = Json::from("no configuration");
-        let answers = self.caller.create_at(&self.case.type_name, &wrong).await;
+        let answers = self.create_at(&self.case.type_name, &wrong).await;
         self.remember(&answers);
         // A type that ignores its target's configuration succeeds, which breaks no contract.
         if let Ok(Ended { result: ProgressResult { native_id: Some(_), operation_status, .. }, .. }) =
@@ -188,7 +192,7 @@ impl CaseRun<'_> {
             };
             let mut properties = self.case.create.clone();
             properties[&property] = Json::from(text);
-            let answer = self.caller.create(&properties, None).await;
+            let answer = self.calls.create(&properties, None).await;
             self.remember(&answer);
             match self.kept_or_refused(&property, &properties, answer).await {
                 Ok(()) => self.kept(contract),
@@ -207,9 +211,9 @@ impl CaseRun<'_> {
         let result = answer?.result;
         match (result.operation_status, result.error_code, result.native_id) {
             (OperationStatus::Success, _, Some(native_id)) => {
-                let read = self.caller.read(&native_id).await;
+                let read = self.calls.read(&native_id, false).await;
                 // Delete it at once, because the next string is tried under the same name.
-                let _ = self.caller.delete(&native_id).await;
+                let _ = self.calls.delete(&native_id).await;
                 if self.case.is_hidden(property) {
                     return Ok(());
                 }

@@ -32,31 +32,31 @@ impl CaseRun<'_> {
     /// Creates, reads, updates and deletes an object with secrets. Failures are ignored: only the output is checked.
     async fn live_with(&mut self, secrets: &Secrets) {
         if let Some(create) = &secrets.create {
-            let ended = self.caller.create(create, None).await;
+            let ended = self.calls.create(create, None).await;
             self.remember(&ended);
             if let Ok(ended) = ended
                 && let Some(native_id) = ended.result.native_id
                 && ended.result.operation_status == OperationStatus::Success
             {
                 let shown = ended.result.resource_properties.unwrap_or_default();
-                let _ = self.caller.read(&native_id).await;
+                let _ = self.calls.read(&native_id, false).await;
                 let mut latest = native_id.clone();
                 if let Some(update) = &secrets.update {
-                    let updated = self.caller.update(&native_id, &shown, update).await;
+                    let updated = self.calls.update(&native_id, &shown, update).await;
                     self.remember(&updated);
                     latest = updated.ok().and_then(|ended| ended.result.native_id).unwrap_or(latest);
                 }
-                let _ = self.caller.delete(&latest).await;
+                let _ = self.calls.delete(&latest).await;
             }
         }
         // The secrets of the target's configuration get a create of their own.
         if let Some(target_config) = &secrets.target_config {
             let type_name = &self.case.type_name;
-            let ended = self.caller.create_at(type_name, target_config).await;
+            let ended = self.create_at(type_name, target_config).await;
             self.remember(&ended);
             // If the create succeeded despite the changed configuration, its object must not disturb later checks.
             if let Some(native_id) = ended.ok().and_then(|ended| ended.result.native_id) {
-                let _ = self.caller.delete(&native_id).await;
+                let _ = self.calls.delete(&native_id).await;
             }
         }
     }
