@@ -105,10 +105,7 @@ impl<'a> CaseRun<'a> {
             );
             return None;
         };
-        match self.difference(&self.case.create, &shown) {
-            None => self.kept(Contract::CreateAnswers),
-            Some(difference) => self.broken(Contract::CreateAnswers, difference),
-        }
+        self.judge(Contract::CreateAnswers, self.difference(&self.case.create, &shown));
         Some((native_id, shown))
     }
 
@@ -131,18 +128,14 @@ impl<'a> CaseRun<'a> {
 
     /// Reads the object, and judges `contract` by whether it has the `declared` properties.
     async fn read_back(&mut self, contract: Contract, native_id: &NativeId, declared: &Json) {
-        let found = match self.calls.read(native_id, false).await {
-            Ok(found) => found,
-            Err(instead) => return self.broken(contract, instead),
+        let found = self.calls.read(native_id, false).await;
+        let instead = match found.map(|found| (found.error_code, found.resource_properties)) {
+            Err(instead) => Some(instead),
+            Ok((Some(code), _)) => Some(format!("it returns `{code}`")),
+            Ok((None, None)) => Some("it has no properties".to_owned()),
+            Ok((None, Some(shown))) => self.difference(declared, &shown),
         };
-        match (found.error_code, found.resource_properties) {
-            (Some(code), _) => self.broken(contract, format!("it returns `{code}`")),
-            (None, None) => self.broken(contract, "it has no properties"),
-            (None, Some(shown)) => match self.difference(declared, &shown) {
-                None => self.kept(contract),
-                Some(difference) => self.broken(contract, difference),
-            },
-        }
+        self.judge(contract, instead);
     }
 
     /// Updates the object and checks the response and a read. Returns its id, which a replacement may have changed.
@@ -160,10 +153,7 @@ impl<'a> CaseRun<'a> {
         };
         match result.resource_properties {
             None => self.broken(Contract::UpdateAnswers, "its success response lacks the properties"),
-            Some(shown) => match self.difference(desired, &shown) {
-                None => self.kept(Contract::UpdateAnswers),
-                Some(difference) => self.broken(Contract::UpdateAnswers, difference),
-            },
+            Some(shown) => self.judge(Contract::UpdateAnswers, self.difference(desired, &shown)),
         }
         let native_id = result.native_id.unwrap_or(native_id);
         self.read_back(Contract::ReadAfterUpdate, &native_id, desired).await;
@@ -182,20 +172,13 @@ impl<'a> CaseRun<'a> {
             let Some(result) = self.expect_success(Contract::ListIsComplete, ended) else { return };
             expected.extend(result.native_id);
         }
-        match self.all_pages().await {
-            Ok(listed) => {
-                let missing: Vec<_> = expected.difference(&listed).map(ToString::to_string).collect();
-                if missing.is_empty() {
-                    self.kept(Contract::ListIsComplete);
-                } else {
-                    self.broken(
-                        Contract::ListIsComplete,
-                        format!("it leaves out `{}`", missing.join("`, `")),
-                    );
-                }
-            }
-            Err(instead) => self.broken(Contract::ListIsComplete, instead),
-        }
+        let listed = match self.all_pages().await {
+            Ok(listed) => listed,
+            Err(instead) => return self.broken(Contract::ListIsComplete, instead),
+        };
+        let missing: Vec<_> = expected.difference(&listed).map(ToString::to_string).collect();
+        let instead = (!missing.is_empty()).then(|| format!("it leaves out `{}`", missing.join("`, `")));
+        self.judge(Contract::ListIsComplete, instead);
     }
 
     /// Lists all objects with a page size of 1, to exercise pagination. A duplicate is an error.
@@ -311,6 +294,11 @@ impl<'a> CaseRun<'a> {
     /// Records that a contract failed. `instead` describes the actual behaviour.
     pub(super) fn broken(&mut self, contract: Contract, instead: impl Into<String>) {
         self.note(contract, Verdict::Broken { instead: instead.into() });
+    }
+
+    /// Records that a contract failed if there is a description of the actual behaviour, and else that it passed.
+    pub(super) fn judge(&mut self, contract: Contract, instead: Option<String>) {
+        self.note(contract, instead.map_or(Verdict::Kept, |instead| Verdict::Broken { instead }));
     }
 
     /// Records that a contract was skipped.

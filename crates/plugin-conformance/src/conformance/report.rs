@@ -160,7 +160,28 @@ pub enum Verdict {
     },
 }
 
+impl From<Result<(), String>> for Verdict {
+    /// An error describes the actual behaviour.
+    fn from(result: Result<(), String>) -> Self {
+        result.map_or_else(|instead| Self::Broken { instead }, |()| Self::Kept)
+    }
+}
+
 impl Verdict {
+    /// Writes a report's line on a subject's `sentence`.
+    pub(crate) fn write_line(
+        &self,
+        f: &mut fmt::Formatter<'_>,
+        subject: &str,
+        sentence: &str,
+    ) -> fmt::Result {
+        match self {
+            Self::Kept => writeln!(f, "passed     {subject}: {sentence}"),
+            Self::Broken { instead } => writeln!(f, "failed     {subject}: {sentence}; instead {instead}"),
+            Self::NotTried { because } => writeln!(f, "skipped    {subject}: {sentence}; {because}"),
+        }
+    }
+
     /// Merges the verdict of another attempt: broken outranks kept, which outranks not tried.
     fn join(&mut self, other: Self) {
         match (&mut *self, other) {
@@ -229,16 +250,7 @@ impl Report {
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for Finding { type_name, contract, verdict } in &self.findings {
-            let sentence = contract.sentence();
-            match verdict {
-                Verdict::Kept => writeln!(f, "passed     {type_name}: {sentence}")?,
-                Verdict::Broken { instead } => {
-                    writeln!(f, "failed     {type_name}: {sentence}; instead {instead}")?;
-                }
-                Verdict::NotTried { because } => {
-                    writeln!(f, "skipped    {type_name}: {sentence}; {because}")?;
-                }
-            }
+            verdict.write_line(f, type_name.as_str(), contract.sentence())?;
         }
         Ok(())
     }

@@ -48,10 +48,7 @@ impl CaseRun<'_> {
             .shown(write_only, "the create", created)
             .or_else(|| self.shown(opaque, "the create", created))
             .or_else(|| self.shown(write_only, "the read", &read));
-        match shown {
-            None => self.kept(Contract::WriteOnlyStaysAway),
-            Some(instead) => self.broken(Contract::WriteOnlyStaysAway, instead),
-        }
+        self.judge(Contract::WriteOnlyStaysAway, shown);
         self.redact(native_id).await;
     }
 
@@ -68,10 +65,7 @@ impl CaseRun<'_> {
         let shown = self
             .shown(&self.case.opaque, "it", &read)
             .or_else(|| self.shown(&self.case.write_only, "it", &read));
-        match shown {
-            None => self.kept(contract),
-            Some(instead) => self.broken(contract, instead),
-        }
+        self.judge(contract, shown);
     }
 
     /// Describes the first of the properties `names` whose sent value appears anywhere in `answer`. `who` names the
@@ -94,10 +88,7 @@ impl CaseRun<'_> {
             Ok(read) if self.are_alike(read, &first) => None,
             Ok(_) => Some("two reads of one object differ".to_owned()),
         };
-        match reads.iter().find_map(differs) {
-            None => self.kept(Contract::ReadsSideBySide),
-            Some(instead) => self.broken(Contract::ReadsSideBySide, instead),
-        }
+        self.judge(Contract::ReadsSideBySide, reads.iter().find_map(differs));
     }
 
     /// Whether two reads differ in nothing that a plan would notice, such as the order of a set.
@@ -194,10 +185,8 @@ impl CaseRun<'_> {
             properties[&property] = Json::from(text);
             let answer = self.calls.create(&properties, None).await;
             self.remember(&answer);
-            match self.kept_or_refused(&property, &properties, answer).await {
-                Ok(()) => self.kept(contract),
-                Err(instead) => self.broken(contract, instead),
-            }
+            let outcome = self.kept_or_refused(&property, &properties, answer).await;
+            self.judge(contract, outcome.err());
         }
     }
 

@@ -8,19 +8,6 @@ use crate::hints::TypeHints;
 use formwork_model::{Json, NativeId, TypeName};
 use std::collections::BTreeMap;
 
-/// Whether a phase passed, failed or was skipped.
-enum PhaseOutcome {
-    Kept,
-    Broken(String),
-    NotTried(&'static str),
-}
-
-impl From<Result<(), String>> for PhaseOutcome {
-    fn from(result: Result<(), String>) -> Self {
-        result.map_or_else(Self::Broken, |()| Self::Kept)
-    }
-}
-
 /// The run of one scenario.
 pub(super) struct ScenarioRun<'a> {
     deployer: &'a dyn Deployer,
@@ -44,8 +31,8 @@ impl<'a> ScenarioRun<'a> {
     /// Runs all phases, and gives each a finding.
     pub(super) async fn run(mut self) {
         let create = &self.scenario.create;
-        let created = PhaseOutcome::from(self.deployer.deploy(create).await);
-        let is_created = matches!(created, PhaseOutcome::Kept);
+        let created = Verdict::from(self.deployer.deploy(create).await);
+        let is_created = matches!(created, Verdict::Kept);
         self.note(Phase::Create, created);
         if is_created {
             let verified = self.verify(create).await;
@@ -71,7 +58,7 @@ impl<'a> ScenarioRun<'a> {
         self.note(Phase::Destroy, destroyed);
         for phase in Phase::ALL {
             if self.report.findings.iter().all(|finding| finding.phase != phase) {
-                self.note(phase, PhaseOutcome::NotTried("nothing could be created"));
+                self.note(phase, Verdict::NotTried { because: "nothing could be created" });
             }
         }
         self.report.findings.sort_by_key(|finding| finding.phase);
@@ -97,9 +84,9 @@ impl<'a> ScenarioRun<'a> {
     }
 
     /// Checks that deploying the same template again would change nothing.
-    async fn check_reapply(&mut self) -> PhaseOutcome {
+    async fn check_reapply(&mut self) -> Verdict {
         if !self.is_stable {
-            return PhaseOutcome::NotTried("it drifts");
+            return Verdict::NotTried { because: "it drifts" };
         }
         let again = self.check_plan_is_empty(&self.scenario.create).await;
         self.is_stable = again.is_ok();
@@ -129,12 +116,12 @@ impl<'a> ScenarioRun<'a> {
 
     /// Checks that discovery finds exactly the unmanaged object. To get one, a declared resource is left out of the
     /// deploy, and its object is created directly.
-    async fn discover(&self) -> PhaseOutcome {
+    async fn discover(&self) -> Verdict {
         let template = &self.scenario.create;
         let labels: Vec<&str> = resources(template).map(|(label, _)| label).collect();
         let deployed = match self.deployer.resources().await {
             Ok(deployed) => deployed,
-            Err(instead) => return PhaseOutcome::Broken(instead),
+            Err(instead) => return Verdict::Broken { instead },
         };
         // Choose the last resource that is discoverable, and can be left out because nothing refers to it.
         let is_candidate = |label: &&&str| {
@@ -144,9 +131,9 @@ impl<'a> ScenarioRun<'a> {
             is_discovered(label) && !is_mentioned(template, label)
         };
         let Some(label) = labels.iter().rev().find(is_candidate) else {
-            return PhaseOutcome::NotTried(
-                "it has no discoverable resource that no other resource depends on",
-            );
+            return Verdict::NotTried {
+                because: "it has no discoverable resource that no other resource depends on",
+            };
         };
         let found = self.check_discovers_unmanaged(template, label).await;
         // Whatever the result, the next phase needs the whole template deployed.
@@ -188,17 +175,17 @@ impl<'a> ScenarioRun<'a> {
     }
 
     /// Checks that the scenario's update variant changes the objects in place.
-    async fn update(&self) -> PhaseOutcome {
+    async fn update(&self) -> Verdict {
         let Some(template) = &self.scenario.update else {
-            return PhaseOutcome::NotTried("the scenario has no update");
+            return Verdict::NotTried { because: "the scenario has no update" };
         };
         self.change(template, false).await.into()
     }
 
     /// Checks that the scenario's replacement variant replaces an object.
-    async fn replace(&self) -> PhaseOutcome {
+    async fn replace(&self) -> Verdict {
         let Some(template) = &self.scenario.replace else {
-            return PhaseOutcome::NotTried("the scenario has no replacement");
+            return Verdict::NotTried { because: "the scenario has no replacement" };
         };
         self.change(template, true).await.into()
     }
@@ -266,12 +253,7 @@ impl<'a> ScenarioRun<'a> {
     }
 
     /// Adds a phase's outcome to the report.
-    fn note(&mut self, phase: Phase, outcome: PhaseOutcome) {
-        let verdict = match outcome {
-            PhaseOutcome::Kept => Verdict::Kept,
-            PhaseOutcome::Broken(instead) => Verdict::Broken { instead },
-            PhaseOutcome::NotTried(because) => Verdict::NotTried { because },
-        };
+    fn note(&mut self, phase: Phase, verdict: Verdict) {
         self.report.findings.push(PhaseFinding { phase, verdict });
     }
 }

@@ -97,15 +97,7 @@ impl ScenarioReport {
 impl fmt::Display for ScenarioReport {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for PhaseFinding { phase, verdict } in &self.findings {
-            let name = &self.name;
-            let sentence = phase.sentence();
-            match verdict {
-                Verdict::Kept => writeln!(f, "passed     {name}: {sentence}")?,
-                Verdict::Broken { instead } => {
-                    writeln!(f, "failed     {name}: {sentence}; instead {instead}")?;
-                }
-                Verdict::NotTried { because } => writeln!(f, "skipped    {name}: {sentence}; {because}")?,
-            }
+            verdict.write_line(f, &self.name, phase.sentence())?;
         }
         Ok(())
     }
