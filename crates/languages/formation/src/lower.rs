@@ -10,8 +10,7 @@ use crate::walk::{ExpressionSite, NameBinding, NameResolver, Value, Walk, output
 use formwork_core_model::{
     Catalog, CheckContext, Dependency, Desired, Diagnostic, Diagnostics, EdgeKind, ErrorCode, Expr, ExprLeaf,
     GainedSafeguard, Label, Lifecycle, Matching, Metadata, Mode, NativeId, OnFailure, Ownership, Path,
-    PlanOverrides, Ref, ResourceDesired, Secret, Segment, StackDesired, StackId, StackKey, Suggest,
-    Visibility,
+    PlanOverrides, Ref, ResourceDesired, Secret, StackDesired, StackId, StackKey, Suggest, Visibility,
 };
 use indexmap::IndexMap;
 use std::collections::HashMap;
@@ -125,9 +124,7 @@ impl<'a> Lowering<'a> {
         let base = resources_path();
         let members = self.section("resources").and_then(Item::members).into_iter().flatten();
         let lowered = members.zip(&template.resources).map(|((name, item), (label, declaration))| {
-            let mut path = base.clone();
-            path.push(Segment::Key(name.to_arc()));
-            self.resource(label, declaration, item, path)
+            self.resource(label, declaration, item, base.key(name.to_arc()))
         });
         lowered.collect()
     }

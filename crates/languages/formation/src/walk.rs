@@ -28,13 +28,13 @@ pub(crate) enum NameBinding {
 
 /// The location of an expression in the template.
 pub(crate) struct ExpressionSite<'w> {
-    pub(crate) trail: &'w Trail,
+    pub(crate) trail: &'w Path,
     pub(crate) node: Option<&'w SourceNode>,
 }
 
 impl ExpressionSite<'_> {
     pub(crate) fn path(&self) -> Path {
-        self.trail.path()
+        self.trail.clone()
     }
 
     pub(crate) fn span(&self) -> Span {
@@ -64,32 +64,16 @@ pub(crate) trait NameResolver {
     fn on_stray_brace(&mut self, spot: &ExpressionSite<'_>);
 }
 
-/// The path of the walk, as it goes.
-#[derive(Default)]
-pub(crate) struct Trail {
-    segments: Vec<Segment>,
-}
-
-impl Trail {
-    pub(crate) fn new(path: &Path) -> Self {
-        Self { segments: path.segments().to_vec() }
-    }
-
-    pub(crate) fn path(&self) -> Path {
-        self.segments.iter().cloned().collect()
-    }
-}
-
 /// A walk through one part of the template.
 pub(crate) struct Walk<'n, N> {
     names: &'n mut N,
-    trail: Trail,
+    trail: Path,
 }
 
 impl<'n, N: NameResolver> Walk<'n, N> {
     /// A walk that begins at a path.
     pub(crate) fn new(names: &'n mut N, start: &Path) -> Self {
-        Self { names, trail: Trail::new(start) }
+        Self { names, trail: start.clone() }
     }
 
     /// Converts an object that is never itself an expression, such as `properties` or `metadata`.
@@ -137,9 +121,9 @@ impl<'n, N: NameResolver> Walk<'n, N> {
     fn array(&mut self, array: Item<'_>, items: &[Json]) -> Option<Expr> {
         let mut changes = Vec::new();
         for (index, value) in items.iter().enumerate().filter(|(_, value)| is_container(value)) {
-            self.trail.segments.push(Segment::Index(index));
+            self.trail.push(Segment::Index(index));
             changes.extend(self.changed(array.element(index, value)).map(|changed| (index, changed)));
-            self.trail.segments.pop();
+            self.trail.pop();
         }
         if changes.is_empty() {
             return None;
@@ -158,9 +142,9 @@ impl<'n, N: NameResolver> Walk<'n, N> {
         let mut changes = Vec::new();
         let members = object.members()?.enumerate();
         for (index, (name, member)) in members.filter(|(_, (_, member))| is_container(member.value)) {
-            self.trail.segments.push(Segment::Key(name.to_arc()));
+            self.trail.push(Segment::Key(name.to_arc()));
             changes.extend(self.changed(member).map(|changed| (index, changed)));
-            self.trail.segments.pop();
+            self.trail.pop();
         }
         if changes.is_empty() {
             return None;

@@ -4,9 +4,7 @@ use super::{Checker, Labels};
 use crate::expression::Form;
 use crate::item::Item;
 use crate::walk::Walk;
-use formwork_core_model::{
-    Diagnostic, ErrorCode, ImmutableRule, Json, Path, Replacement, Segment, Span, TypeName,
-};
+use formwork_core_model::{Diagnostic, ErrorCode, ImmutableRule, Json, Path, Replacement, Span, TypeName};
 
 impl Checker<'_> {
     /// Checks the name of each output, and the expressions in its value.
@@ -16,8 +14,7 @@ impl Checker<'_> {
             return self.error(section.span(), ErrorCode::WrongType, path, "`outputs` must be an object");
         };
         for (name, item) in members {
-            let mut path = path.clone();
-            path.push(Segment::Key(name.to_arc()));
+            let path = path.key(name.to_arc());
             self.check_chosen_name("an output", &name, item, &path);
             if let Form::RefAttr(text) = Form::from_value(item.value) {
                 let span = item.get("ref_attr").map_or(item.span(), Item::span);

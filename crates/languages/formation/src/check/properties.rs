@@ -4,8 +4,8 @@
 use crate::item::member_node;
 use crate::report::Report;
 use formwork_core_model::{
-    Catalog, Diagnostic, ErrorCode, Expr, ExprLeaf, Json, Kind, Path, PropertySchema, Schema, Segment,
-    SourceNode, Span, Suggest, TypeName, TypeRules, Visibility, same,
+    Catalog, Diagnostic, ErrorCode, Expr, ExprLeaf, Json, Kind, Path, PropertySchema, Schema, SourceNode,
+    Span, Suggest, TypeName, TypeRules, Visibility, same,
 };
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -189,9 +189,7 @@ impl Check<'_, '_, '_> {
         let mut diagnostic = Diagnostic::error(ErrorCode::UnknownProperty, declared.path.key(name), message)
             .note(format!("allowed: {allowed}"));
         diagnostic.hint = self.suggest.hint(name, info.schema.names());
-        let node = member_node(declared.node, index, name).1;
-        let span = node.map_or_default(|node| node.key.unwrap_or(node.span));
-        self.report.push(span, diagnostic);
+        self.report.push(key_span(member_node(declared.node, index, name).1), diagnostic);
     }
 
     /// Reports a value of the wrong JSON type.
@@ -201,7 +199,7 @@ impl Check<'_, '_, '_> {
         let mut diagnostic = Diagnostic::error(code, self.declared.path.key(name), message);
         diagnostic.hint = match (property.kind, value) {
             (Kind::String, KnownValue::Data(Json::Number(_) | Json::Bool(_))) => Some("quote it".to_owned()),
-            (Kind::String, KnownValue::Data(Json::Object(members))) if is_mask(members) => Some(
+            (Kind::String, KnownValue::Data(data)) if **data == formwork_core_model::mask() => Some(
                 "this is the mask that is shown in place of a credential: use the real value, or a \
                      parameter"
                     .to_owned(),
@@ -234,13 +232,10 @@ impl Check<'_, '_, '_> {
                 _ => false,
             };
             if !is_there {
-                let mut path = declared.path.clone();
-                path.push(Segment::Key(name.clone()));
                 let message = format!("`{name}` is required");
-                self.report.push(
-                    key_span(declared.node),
-                    Diagnostic::error(ErrorCode::MissingProperty, path, message),
-                );
+                let error =
+                    Diagnostic::error(ErrorCode::MissingProperty, declared.path.key(name.clone()), message);
+                self.report.push(key_span(declared.node), error);
             }
         }
     }
@@ -280,11 +275,6 @@ fn is_allowed(property: &PropertySchema, value: &Json) -> bool {
     property.allowed.is_empty()
         || (value.is_null() && property.nullable)
         || property.allowed.iter().any(|allowed| same(allowed, value))
-}
-
-/// Whether an object is `{"no_echo": true}`, which API responses show in place of a credential.
-fn is_mask(members: &serde_json::Map<String, Json>) -> bool {
-    members.len() == 1 && members.get("no_echo") == Some(&Json::Bool(true))
 }
 
 /// The type that a property needs, in words.

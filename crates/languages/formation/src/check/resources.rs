@@ -7,7 +7,7 @@ use crate::template::Declaration;
 use crate::walk::Walk;
 use formwork_core_model::{
     CheckContext, DeletionPolicy, Diagnostic, ErrorCode, Expr, ExprLeaf, Json, Label, NativeId, Path,
-    Segment, TARGET_TYPE, TypeName, UnknownType,
+    TARGET_TYPE, TypeName, UnknownType,
 };
 use indexmap::IndexMap;
 use std::sync::Arc;
@@ -54,8 +54,7 @@ impl Checker<'_> {
         let mut declared = IndexMap::with_capacity(labels.len());
         let base = Path::of(["resources"]);
         for (name, item) in section.members().into_iter().flatten() {
-            let mut path = base.clone();
-            path.push(Segment::Key(name.to_arc()));
+            let path = base.key(name.to_arc());
             self.check_chosen_name("a resource", &name, item, &path);
             if let Some(declaration) = self.resource(item, path, labels) {
                 declared.insert(Label::new(name.to_arc()), declaration);
