@@ -11,6 +11,12 @@ use std::sync::Arc;
 /// The error message for a string with U+0000, which not every database can store.
 pub(crate) const NUL: &str = "A string cannot contain the character U+0000";
 
+/// The span of some bytes. Positions fit, since [`crate::parse`] refuses a text of 4 GiB.
+pub(crate) fn to_span(start: usize, end: usize) -> Span {
+    let [start, end] = [start, end].map(|position| u32::try_from(position).unwrap_or(u32::MAX));
+    Span { file: 0, start, end }
+}
+
 /// The limit that was exceeded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum LimitExceeded {
@@ -126,15 +132,8 @@ impl Builder {
         self.frames.last().map_or_default(|frame| frame.start)
     }
 
-    pub(crate) fn open_object(&mut self, start: Span) -> Result<(), LimitExceeded> {
-        self.open(start, true)
-    }
-
-    pub(crate) fn open_array(&mut self, start: Span) -> Result<(), LimitExceeded> {
-        self.open(start, false)
-    }
-
-    fn open(&mut self, start: Span, is_object: bool) -> Result<(), LimitExceeded> {
+    /// Opens an object or an array.
+    pub(crate) fn open(&mut self, start: Span, is_object: bool) -> Result<(), LimitExceeded> {
         if self.frames.len() >= self.limits.max_depth {
             return Err(LimitExceeded::Depth(self.limits.max_depth));
         }

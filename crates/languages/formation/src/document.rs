@@ -108,8 +108,7 @@ fn at_start(name: &str, code: ErrorCode, message: String) -> Diagnostics {
 /// An encoding error at a byte offset.
 fn at_byte(name: &str, bytes: &[u8], at: usize, message: String) -> Diagnostics {
     let source = text_only(name, bytes);
-    let start = u32::try_from(at).unwrap_or(u32::MAX);
-    let place = source.resolve(Span { file: 0, start, end: start });
+    let place = source.resolve(crate::builder::to_span(at, at));
     one(Diagnostic::error(ErrorCode::InvalidEncoding, Path::root(), message).at(place))
 }
 

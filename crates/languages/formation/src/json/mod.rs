@@ -6,7 +6,7 @@ mod write;
 pub(crate) use write::write;
 
 use crate::Limits;
-use crate::builder::{Builder, Built, Closed, LimitExceeded, Problem};
+use crate::builder::{Builder, Built, Closed, LimitExceeded, Problem, to_span};
 use crate::report::Report;
 use formwork_core_model::{Diagnostic, ErrorCode, Path, Span};
 
@@ -32,79 +32,45 @@ struct Reader<'t, 'r, 's> {
     report: &'r mut Report<'s>,
 }
 
-/// How a value began.
-enum ValueStart {
-    /// An array or object with at least one member, the first of which comes next.
-    Opened,
-    /// It is already complete.
-    Complete(Built),
-}
-
-/// The token after a member.
-enum Next {
-    /// Another member.
-    Member,
-    /// The end of the array or object.
-    End(Built),
-}
-
 impl Reader<'_, '_, '_> {
     /// Reads the top-level value, without recursion: the builder holds the open arrays and objects.
     fn document(&mut self) -> Result<Built, Stop> {
         loop {
             self.skip_space();
-            let mut built = match self.begin_value()? {
-                ValueStart::Opened => continue,
-                ValueStart::Complete(built) => built,
-            };
-            loop {
+            let mut complete = self.begin_value()?;
+            while let Some(built) = complete {
                 if self.builder.is_root() {
                     return Ok(built);
                 }
                 self.builder.attach(built);
-                match self.after_member()? {
-                    Next::Member => break,
-                    Next::End(closed) => built = closed,
-                }
+                complete = self.after_member()?;
             }
         }
     }
 
-    /// Reads a scalar, or the start of an array or object.
-    fn begin_value(&mut self) -> Result<ValueStart, Stop> {
+    /// Reads a scalar, or the start of an array or object. Returns the value if it is complete; otherwise its first
+    /// member comes next.
+    fn begin_value(&mut self) -> Result<Option<Built>, Stop> {
         let Some(byte) = self.peek() else { return Err(self.unclosed()) };
         match byte {
-            b'{' => self.begin_object(),
-            b'[' => self.begin_array(),
+            b'{' | b'[' => self.begin_collection(byte == b'{'),
             _ => {
                 let counted = self.builder.count(1);
                 self.check_limit(counted)?;
-                self.scalar(byte).map(ValueStart::Complete)
+                self.scalar(byte).map(Some)
             }
         }
     }
 
-    fn begin_object(&mut self) -> Result<ValueStart, Stop> {
-        let opened = self.builder.open_object(self.here());
+    fn begin_collection(&mut self, is_object: bool) -> Result<Option<Built>, Stop> {
+        let opened = self.builder.open(self.here(), is_object);
         self.check_limit(opened)?;
         self.at += 1;
         self.skip_space();
-        if self.peek() == Some(b'}') {
-            return self.close().map(ValueStart::Complete);
+        if self.peek() == Some(closer(is_object)) {
+            return self.close().map(Some);
         }
-        self.key()?;
-        Ok(ValueStart::Opened)
-    }
-
-    fn begin_array(&mut self) -> Result<ValueStart, Stop> {
-        let opened = self.builder.open_array(self.here());
-        self.check_limit(opened)?;
-        self.at += 1;
-        self.skip_space();
-        if self.peek() == Some(b']') {
-            return self.close().map(ValueStart::Complete);
-        }
-        Ok(ValueStart::Opened)
+        self.next_member(is_object)
     }
 
     /// Closes the innermost array or object at its closing bracket, which comes next.
@@ -121,20 +87,21 @@ impl Reader<'_, '_, '_> {
     }
 
     /// Reads the comma or closing bracket after a member. It recovers from a missing or a trailing comma.
-    fn after_member(&mut self) -> Result<Next, Stop> {
+    /// Returns the array or object if it has ended; otherwise another member comes next.
+    fn after_member(&mut self) -> Result<Option<Built>, Stop> {
         self.skip_space();
         let in_object = self.builder.in_object() == Some(true);
-        let closer = if in_object { b'}' } else { b']' };
+        let closer = closer(in_object);
         match self.peek() {
             None => Err(self.unclosed()),
-            Some(byte) if byte == closer => self.close().map(Next::End),
+            Some(byte) if byte == closer => self.close().map(Some),
             Some(b',') => {
                 let comma = self.here();
                 self.at += 1;
                 self.skip_space();
                 if self.peek() == Some(closer) {
                     self.syntax(comma, "JSON does not allow a trailing comma");
-                    return self.close().map(Next::End);
+                    return self.close().map(Some);
                 }
                 self.next_member(in_object)
             }
@@ -150,11 +117,11 @@ impl Reader<'_, '_, '_> {
     }
 
     /// Prepares for the next value, which in an object means reading its key.
-    fn next_member(&mut self, in_object: bool) -> Result<Next, Stop> {
+    fn next_member(&mut self, in_object: bool) -> Result<Option<Built>, Stop> {
         if in_object {
             self.key()?;
         }
-        Ok(Next::Member)
+        Ok(None)
     }
 
     /// Reads a key and its colon.
@@ -206,7 +173,7 @@ impl Reader<'_, '_, '_> {
                 return;
             };
             self.at += length;
-            self.syntax(Span { end: to_u32(start + 2), ..self.span(start) }, "JSON does not allow comments");
+            self.syntax(to_span(start, start + 2), "JSON does not allow comments");
         }
     }
 
@@ -226,12 +193,12 @@ impl Reader<'_, '_, '_> {
     /// The span of the next character.
     fn here(&self) -> Span {
         let width = self.text[self.at..].chars().next().map_or(0, char::len_utf8);
-        Span { file: 0, start: to_u32(self.at), end: to_u32(self.at + width) }
+        to_span(self.at, self.at + width)
     }
 
     /// The span from `start` to the current position.
     fn span(&self, start: usize) -> Span {
-        Span { file: 0, start: to_u32(start), end: to_u32(self.at) }
+        to_span(start, self.at)
     }
 
     /// The next character, as a message names it.
@@ -285,6 +252,10 @@ impl Reader<'_, '_, '_> {
     }
 }
 
+fn closer(is_object: bool) -> u8 {
+    if is_object { b'}' } else { b']' }
+}
+
 /// Whether a value, right or wrong, can begin with this byte.
 fn starts_value(byte: u8) -> bool {
     is_word(byte) || matches!(byte, b'"' | b'\'' | b'{' | b'[' | b'-')
@@ -292,9 +263,4 @@ fn starts_value(byte: u8) -> bool {
 
 fn is_word(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() || byte == b'_' || byte == b'$'
-}
-
-/// Positions fit, since [`crate::parse`] refuses a text of 4 GiB.
-fn to_u32(position: usize) -> u32 {
-    u32::try_from(position).unwrap_or(u32::MAX)
 }

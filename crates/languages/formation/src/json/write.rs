@@ -1,5 +1,6 @@
 //! Writes a value as indented JSON and notes where each part of it went.
 
+use crate::builder::to_span;
 use formwork_core_model::{Children, Json, SourceNode, Span};
 use std::sync::Arc;
 
@@ -74,7 +75,6 @@ impl Writer {
     }
 
     fn span(&self, start: usize) -> Span {
-        let clamp = |position| u32::try_from(position).unwrap_or(u32::MAX);
-        Span { file: 0, start: clamp(start), end: clamp(self.text.len()) }
+        to_span(start, self.text.len())
     }
 }

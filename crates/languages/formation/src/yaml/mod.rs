@@ -125,7 +125,7 @@ impl Reader<'_, '_, '_> {
                 self.unsupported_tag(tag, tagged);
             }
         }
-        let opened = if mapping { self.builder.open_object(span) } else { self.builder.open_array(span) };
+        let opened = self.builder.open(span, mapping);
         self.check_limit(opened, span)?;
         self.open.push(Open { anchor, flow: self.positions.is_bracket(span) });
         Ok(())

@@ -1,5 +1,6 @@
 //! Converts the YAML parser's character positions to byte offsets.
 
+use crate::builder::to_span;
 use formwork_core_model::Span;
 use saphyr_parser::{Marker, ScalarStyle};
 
@@ -52,7 +53,7 @@ impl<'t> Positions<'t> {
     /// Where a value begins after its anchor and tag.
     pub(super) fn after_properties(&self, span: Span) -> Span {
         let start = self.skip_properties(span.start as usize);
-        Span { start: to_u32(start), end: span.end.max(to_u32(start)), ..span }
+        to_span(start, start.max(span.end as usize))
     }
 
     /// The text of a scalar and nothing around it: the parser's span begins with its anchor and
@@ -108,13 +109,4 @@ fn double_quoted(text: &str) -> Option<usize> {
         }
     }
     None
-}
-
-fn to_span(start: usize, end: usize) -> Span {
-    Span { file: 0, start: to_u32(start), end: to_u32(end) }
-}
-
-/// Positions fit, since [`crate::parse`] refuses a text of 4 GiB.
-fn to_u32(position: usize) -> u32 {
-    u32::try_from(position).unwrap_or(u32::MAX)
 }
