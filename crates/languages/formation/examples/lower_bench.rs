@@ -2,8 +2,7 @@
 //! --example lower_bench`.
 
 use formwork_core_model::{
-    Catalog, Concurrency, ImmutableRule, Kind, LookupRule, PropertySchema, Replacement, RetryRule, Schema,
-    SecretKeeping, StackKey, TypeCapabilities, TypeName, TypeRules, WriteOnlyRule,
+    Catalog, Kind, PropertySchema, Schema, StackKey, TypeCapabilities, TypeName, TypeRules,
 };
 use formwork_formation::{Limits, LowerRequest, Supplied, check, lower, parse};
 use std::fmt::Write as _;
@@ -56,24 +55,7 @@ fn one_type() -> OneType {
         doc: "".into(),
         properties: properties.into_iter().map(|(name, property)| (name.into(), property)).collect(),
     };
-    let capabilities = TypeCapabilities {
-        read: true,
-        list: false,
-        retry: RetryRule::ByCode,
-        lookup: LookupRule::None,
-        replacement: Replacement::Declared,
-        write_only: WriteOnlyRule::Digest,
-        on_immutable: ImmutableRule::Replace,
-        settle_millis: 0,
-        timeout_millis: 1000,
-        validate: false,
-        delete_blockers: false,
-        secrets: SecretKeeping::Provider,
-        concurrency: Concurrency::Serial,
-        outputs: vec![],
-        credential_outputs: vec![],
-        iam: None,
-    };
+    let capabilities = TypeCapabilities::of_plugin();
     OneType(Arc::new(Agent { schema: Arc::new(schema), capabilities }))
 }
 

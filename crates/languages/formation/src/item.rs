@@ -26,6 +26,12 @@ impl<'a> Item<'a> {
         Some(Item { value, node: self.node.and_then(|node| named(node, key)).map(|(_, node)| node) })
     }
 
+    /// The elements of an array, with their indices; none if this is no array.
+    pub(crate) fn elements(self) -> impl Iterator<Item = (usize, Item<'a>)> {
+        let values = self.value.as_array().into_iter().flatten();
+        values.enumerate().map(move |(index, value)| (index, self.element(index, value)))
+    }
+
     /// The element at an index, whose value is at hand.
     pub(crate) fn element(self, index: usize, value: &'a Json) -> Item<'a> {
         Item { value, node: self.node.and_then(|node| node.child(&Segment::Index(index))) }

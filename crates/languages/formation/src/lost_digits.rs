@@ -3,7 +3,7 @@
 use crate::document::looks_like_json;
 use crate::item::Item;
 use crate::{Limits, parse};
-use formwork_core_model::{Catalog, Diagnostic, Diagnostics, ErrorCode, Json, Kind, Path, SourceMap};
+use formwork_core_model::{Catalog, Diagnostic, Diagnostics, ErrorCode, Kind, Path, SourceMap};
 use std::collections::HashSet;
 
 /// Returns a warning for each unquoted number whose spelling is lost, unless a property's type already decides
@@ -51,18 +51,14 @@ struct Search<'s> {
 impl Search<'_> {
     /// Checks each number in a value. The parser's limit bounds the depth of the recursion.
     fn value(&mut self, item: Item<'_>, path: &Path) {
-        match item.value {
-            Json::Number(_) => self.number(item, path),
-            Json::Array(values) => {
-                for (index, value) in values.iter().enumerate() {
-                    self.value(item.element(index, value), &path.index(index));
-                }
-            }
-            _ => {
-                for (name, member) in item.members().into_iter().flatten() {
-                    self.value(member, &path.key(name.to_arc()));
-                }
-            }
+        if item.value.is_number() {
+            self.number(item, path);
+        }
+        for (index, element) in item.elements() {
+            self.value(element, &path.index(index));
+        }
+        for (name, member) in item.members().into_iter().flatten() {
+            self.value(member, &path.key(name.to_arc()));
         }
     }
 

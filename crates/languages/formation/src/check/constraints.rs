@@ -3,7 +3,7 @@
 use super::Checker;
 use crate::constraint::{Constraints, MOST_PATTERNS, Pattern};
 use crate::item::Item;
-use formwork_core_model::{Diagnostic, ErrorCode, Json, Path};
+use formwork_core_model::{ErrorCode, Json, Path};
 use std::collections::HashSet;
 use std::sync::Arc;
 
@@ -50,15 +50,9 @@ impl Checker<'_> {
         }
         let mut seen = HashSet::with_capacity(entries.len());
         let mut values = Vec::with_capacity(entries.len());
-        for (index, entry) in entries.iter().enumerate() {
-            let entry = declared.element(index, entry);
+        for (index, entry) in declared.elements() {
             let Json::String(text) = entry.value else {
-                let message = "Each of `allowed_values` must be a string";
-                let mut wrong = Diagnostic::error(ErrorCode::WrongType, path.index(index), message);
-                if matches!(entry.value, Json::Number(_) | Json::Bool(_)) {
-                    wrong = wrong.hint("quote it");
-                }
-                self.report.push(entry.span(), wrong);
+                self.not_a_string(entry, path.index(index), "Each of `allowed_values` must be a string");
                 continue;
             };
             if seen.insert(text.as_str()) {

@@ -25,10 +25,10 @@ impl Checker<'_> {
             Some(_) if metadata.is_some_and(|item| !item.value.is_object()) => {
                 "A resource with `ignore_changes` must have an object as its `metadata`"
             }
-            Some(entries) => {
-                let patterns = entries.iter().enumerate().filter_map(|(index, entry)| {
-                    self.ignored_path(declared.element(index, entry), path.index(index), info)
-                });
+            Some(_) => {
+                let patterns = declared
+                    .elements()
+                    .filter_map(|(index, entry)| self.ignored_path(entry, path.index(index), info));
                 return patterns.collect();
             }
         };

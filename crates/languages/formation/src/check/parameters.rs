@@ -105,14 +105,16 @@ impl Checker<'_> {
         if let Json::String(text) = declared.value {
             return Some(text.as_str().into());
         }
-        let diagnostic =
-            Diagnostic::error(ErrorCode::WrongType, path.key(key), format!("`{key}` must be a string"));
-        let diagnostic = match declared.value {
-            Json::Number(_) | Json::Bool(_) => diagnostic.hint("quote it"),
-            _ => diagnostic,
-        };
-        self.report.push(declared.span(), diagnostic);
+        self.not_a_string(declared, path.key(key), format!("`{key}` must be a string"));
         None
+    }
+
+    /// Reports a value that is not a string, with a hint if quotes would make it one.
+    pub(super) fn not_a_string(&mut self, item: Item<'_>, path: Path, message: impl Into<String>) {
+        let mut diagnostic = Diagnostic::error(ErrorCode::WrongType, path, message);
+        diagnostic.hint =
+            matches!(item.value, Json::Number(_) | Json::Bool(_)).then(|| "quote it".to_owned());
+        self.report.push(item.span(), diagnostic);
     }
 
     /// Reads an optional member that must be a Boolean; `false` if it is absent or invalid.

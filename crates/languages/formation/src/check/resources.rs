@@ -199,8 +199,7 @@ impl Checker<'_> {
             return Vec::new();
         };
         let mut edges = Vec::with_capacity(entries.len());
-        for (index, entry) in entries.iter().enumerate() {
-            let entry = declared.element(index, entry);
+        for (index, entry) in declared.elements() {
             match entry.value.as_str() {
                 Some(name) if labels.contains_key(name) => edges.push((Label::from(name), path.index(index))),
                 Some(name) => {

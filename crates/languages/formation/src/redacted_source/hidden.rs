@@ -124,7 +124,6 @@ fn range(span: Span) -> Range<usize> {
 
 /// The members or elements of a value.
 fn children(item: Item<'_>) -> impl Iterator<Item = Item<'_>> {
-    let elements = item.value.as_array().into_iter().flatten().enumerate();
     let members = item.members().into_iter().flatten().map(|(_, member)| member);
-    members.chain(elements.map(move |(index, value)| item.element(index, value)))
+    members.chain(item.elements().map(|(_, element)| element))
 }

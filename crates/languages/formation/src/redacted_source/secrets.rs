@@ -158,8 +158,8 @@ impl Search<'_, '_> {
         if hint.opaque || hint.write_only && !item.value.is_array() && !is_public() {
             return self.hidden.literals(item);
         }
-        for (index, element) in item.value.as_array().into_iter().flatten().enumerate() {
-            self.hinted(item.element(index, element), hint, within, path, not_secret);
+        for (_, element) in item.elements() {
+            self.hinted(element, hint, within, path, not_secret);
         }
         let Some(hints) = within.filter(|hints| hints.has(&is_private)) else { return };
         for (name, member) in members(Some(item)) {
@@ -195,8 +195,8 @@ impl Search<'_, '_> {
         if is_login || may_be_credential(name) {
             return self.hidden.literals(item);
         }
-        for (index, element) in item.value.as_array().into_iter().flatten().enumerate() {
-            self.by_name("", item.element(index, element));
+        for (_, element) in item.elements() {
+            self.by_name("", element);
         }
         for (name, member) in members(Some(item)) {
             self.by_name(name.as_str(), member);
