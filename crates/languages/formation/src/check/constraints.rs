@@ -7,25 +7,17 @@ use formwork_core_model::{ErrorCode, Json, Path};
 use std::collections::HashSet;
 use std::sync::Arc;
 
-/// The declared constraints of one parameter.
-pub(super) struct Section<'a> {
-    pub(super) allowed_values: Option<Item<'a>>,
-    pub(super) pattern: Option<Item<'a>>,
-    pub(super) min_length: Option<Item<'a>>,
-    pub(super) max_length: Option<Item<'a>>,
-}
-
 impl Checker<'_> {
     /// Reads a parameter's constraints, and reports those that are malformed or contradict each other.
-    pub(super) fn constraints(&mut self, section: &Section<'_>, path: &Path) -> Constraints {
+    pub(super) fn constraints(&mut self, parameter: Item<'_>, path: &Path) -> Constraints {
         let constraints = Constraints {
-            allowed_values: self.allowed_values(section.allowed_values, path),
-            pattern: self.pattern(section.pattern, path),
-            min_length: self.length(section.min_length, path, "min_length"),
-            max_length: self.length(section.max_length, path, "max_length"),
+            allowed_values: self.allowed_values(parameter, path),
+            pattern: self.pattern(parameter, path),
+            min_length: self.length(parameter, path, "min_length"),
+            max_length: self.length(parameter, path, "max_length"),
         };
         if let (Some(least), Some(most), Some(item)) =
-            (constraints.min_length, constraints.max_length, section.min_length)
+            (constraints.min_length, constraints.max_length, parameter.get("min_length"))
             && least > most
         {
             let message = format!("`min_length` is {least}, but `max_length` is {most}");
@@ -35,8 +27,8 @@ impl Checker<'_> {
     }
 
     /// Reads `allowed_values`, which must be a non-empty array of distinct strings.
-    fn allowed_values(&mut self, declared: Option<Item<'_>>, path: &Path) -> Vec<Arc<str>> {
-        let Some(declared) = declared else { return Vec::new() };
+    fn allowed_values(&mut self, parameter: Item<'_>, path: &Path) -> Vec<Arc<str>> {
+        let Some(declared) = parameter.get("allowed_values") else { return Vec::new() };
         let path = path.key("allowed_values");
         let Some(entries) = declared.value.as_array() else {
             let message = "`allowed_values` must be an array of strings";
@@ -66,9 +58,9 @@ impl Checker<'_> {
     }
 
     /// Compiles `pattern`, and counts it against the template's limit.
-    fn pattern(&mut self, declared: Option<Item<'_>>, path: &Path) -> Option<Pattern> {
-        let declared = declared?;
-        let text = self.text(Some(declared), path, "pattern")?;
+    fn pattern(&mut self, parameter: Item<'_>, path: &Path) -> Option<Pattern> {
+        let declared = parameter.get("pattern")?;
+        let text = self.text(parameter, path, "pattern")?;
         self.patterns += 1;
         let pattern = if self.patterns > MOST_PATTERNS {
             Err(format!("A template can have at most {MOST_PATTERNS} patterns"))
@@ -85,8 +77,8 @@ impl Checker<'_> {
     }
 
     /// Reads `min_length` or `max_length`.
-    fn length(&mut self, declared: Option<Item<'_>>, path: &Path, key: &'static str) -> Option<u64> {
-        let declared = declared?;
+    fn length(&mut self, parameter: Item<'_>, path: &Path, key: &'static str) -> Option<u64> {
+        let declared = parameter.get(key)?;
         let length = declared.value.as_u64();
         if length.is_none() {
             let message = format!("`{key}` must be a whole number, 0 or more");

@@ -1,7 +1,6 @@
 //! Checks the `parameters` section.
 
 use super::Checker;
-use super::constraints::Section;
 use crate::item::Item;
 use crate::template::{Parameter, parameter_path};
 use formwork_core_model::{Diagnostic, ErrorCode, Json, Path};
@@ -32,7 +31,7 @@ impl Checker<'_> {
             self.check_chosen_name("a parameter", &name, item, &parameter_path(name.as_str()));
             let name = name.to_arc();
             let parameter = self.parameter(&name, item);
-            if parameter.default.is_none() && item.value.get("default").is_none() {
+            if item.value.get("default").is_none() {
                 let message =
                     format!("Parameter '{name}' has no default value and must be provided at deploy time");
                 let code = ErrorCode::ParameterWithoutDefault;
@@ -52,36 +51,25 @@ impl Checker<'_> {
             self.error(item.span(), ErrorCode::WrongType, path, message);
             return Parameter::default();
         }
-        let [
-            declared_type,
-            default,
-            description,
-            no_echo,
-            use_previous_value,
-            allowed_values,
-            pattern,
-            min_length,
-            max_length,
-        ] = self.sections("parameter", item, &path, &PARAMETER_KEYS);
-        self.parameter_type(declared_type, &path);
-        let section = Section { allowed_values, pattern, min_length, max_length };
+        self.sections("parameter", item, &path, &PARAMETER_KEYS);
+        self.parameter_type(item, &path);
         let parameter = Parameter {
-            default: self.text(default, &path, "default"),
-            description: self.text(description, &path, "description"),
-            no_echo: self.flag(no_echo, &path, "no_echo"),
-            use_previous_value: self.flag(use_previous_value, &path, "use_previous_value"),
-            constraints: self.constraints(&section, &path),
+            default: self.text(item, &path, "default"),
+            description: self.text(item, &path, "description"),
+            no_echo: self.flag(item, &path, "no_echo"),
+            use_previous_value: self.flag(item, &path, "use_previous_value"),
+            constraints: self.constraints(item, &path),
             used: false,
         };
-        if let Some(default) = default {
+        if let Some(default) = item.get("default") {
             self.check_default(name, default, &parameter.constraints, parameter.no_echo, &path);
         }
         parameter
     }
 
     /// Reports a `type` other than `string`.
-    fn parameter_type(&mut self, declared: Option<Item<'_>>, path: &Path) {
-        let Some(declared) = declared else { return };
+    fn parameter_type(&mut self, parameter: Item<'_>, path: &Path) {
+        let Some(declared) = parameter.get("type") else { return };
         let (code, message) = match declared.value {
             Json::String(text) if text == "string" => return,
             Json::String(text) => {
@@ -95,13 +83,8 @@ impl Checker<'_> {
     }
 
     /// Reads an optional member that must be a string.
-    pub(super) fn text(
-        &mut self,
-        declared: Option<Item<'_>>,
-        path: &Path,
-        key: &'static str,
-    ) -> Option<Arc<str>> {
-        let declared = declared?;
+    pub(super) fn text(&mut self, parameter: Item<'_>, path: &Path, key: &'static str) -> Option<Arc<str>> {
+        let declared = parameter.get(key)?;
         if let Json::String(text) = declared.value {
             return Some(text.as_str().into());
         }
@@ -118,8 +101,8 @@ impl Checker<'_> {
     }
 
     /// Reads an optional member that must be a Boolean; `false` if it is absent or invalid.
-    fn flag(&mut self, declared: Option<Item<'_>>, path: &Path, key: &'static str) -> bool {
-        let Some(declared) = declared else { return false };
+    fn flag(&mut self, parameter: Item<'_>, path: &Path, key: &'static str) -> bool {
+        let Some(declared) = parameter.get(key) else { return false };
         declared.value.as_bool().unwrap_or_else(|| {
             let message = format!("`{key}` must be a boolean");
             self.error(declared.span(), ErrorCode::WrongType, path.key(key), message);
