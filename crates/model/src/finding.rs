@@ -1,46 +1,25 @@
 //! The codes of the facts that a plugin can report about a planned resource.
 
-/// The code of a finding: a fact about a planned resource that Formwork acts on.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-#[non_exhaustive]
-pub enum FindingCode {
-    /// A root module that would be created has a state outside Formwork. An apply is refused.
-    StateElsewhere,
-    /// A root module would read a file of its checkout that is not as in its declared version. A rollback is incomplete.
-    CheckoutDiffers,
-    /// A create may overwrite an object. A restore could not undo that.
-    MayOverwrite,
-    /// The object of a create exists. The subject is the id that imports it, if its type can be imported.
-    AlreadyExists,
-    /// The object of a create exists, and the create would take it over without changing it.
-    AlreadyAsDeclared,
+use crate::codes::codes;
+
+codes! {
+    /// The code of a finding: a fact about a planned resource that Formwork acts on.
+    #[non_exhaustive]
+    FindingCode {
+        /// A root module that would be created has a state outside Formwork. An apply is refused.
+        StateElsewhere = "state-elsewhere",
+        /// A root module would read a file of its checkout that is not as in its declared version. A rollback is incomplete.
+        CheckoutDiffers = "checkout-differs",
+        /// A create may overwrite an object. A restore could not undo that.
+        MayOverwrite = "may-overwrite",
+        /// The object of a create exists. The subject is the id that imports it, if its type can be imported.
+        AlreadyExists = "already-exists",
+        /// The object of a create exists, and the create would take it over without changing it.
+        AlreadyAsDeclared = "already-as-declared",
+    }
 }
 
 impl FindingCode {
-    const ALL: [Self; 5] = [
-        Self::StateElsewhere,
-        Self::CheckoutDiffers,
-        Self::MayOverwrite,
-        Self::AlreadyExists,
-        Self::AlreadyAsDeclared,
-    ];
-
-    /// Its spelling in the plugin protocol.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::StateElsewhere => "state-elsewhere",
-            Self::CheckoutDiffers => "checkout-differs",
-            Self::MayOverwrite => "may-overwrite",
-            Self::AlreadyExists => "already-exists",
-            Self::AlreadyAsDeclared => "already-as-declared",
-        }
-    }
-
-    /// The code with this spelling; `None` for one that only a newer version knows.
-    pub fn parse(text: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|code| code.as_str() == text)
-    }
-
     /// The warning that a plan shows. The caller has removed any secrets from the finding's `subject`.
     pub fn message(self, subject: Option<&str>) -> String {
         match self {

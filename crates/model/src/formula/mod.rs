@@ -11,6 +11,7 @@ mod traces;
 
 pub use error::FormulaError;
 
+use crate::codes::codes;
 use crate::{Digest, InstanceKey, Json, canonical_bytes, digest_of};
 use error::Problem;
 use serde::{Deserialize, Serialize};
@@ -34,102 +35,73 @@ pub enum Term {
     Call(Function, Vec<Term>),
 }
 
-/// A function of a [`Formula`]. Those that Pkl also has give the same results as there.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-#[non_exhaustive]
-pub enum Function {
-    /// Concatenates its arguments.
-    Text,
-    /// A list of its arguments.
-    Array,
-    /// An object of alternating keys and values.
-    Object,
-    /// A value as compact JSON, with sorted keys.
-    Json,
-    /// A value as block-style YAML, with sorted keys.
-    Yaml,
-    /// The base64 encoding of a string.
-    Base64,
-    /// Splits a string at a separator, and drops empty trailing parts.
-    Split,
-    /// Joins a list with a separator.
-    Join,
-    /// Replaces each occurrence of a string.
-    ReplaceAll,
-    /// Converts a string to upper case.
-    ToUpperCase,
-    /// Converts a string to lower case.
-    ToLowerCase,
-    /// An element of a list, or a member of an object.
-    At,
-    /// The first argument, or the second if the first is null or missing.
-    OrElse,
-    /// A value as compact JSON in which `<`, `>` and `&` are escaped, and numbers have no exponent.
-    HtmlSafeJson,
-    /// The MD5 digest of a string, in hexadecimal.
-    Md5,
-    /// The SHA-1 digest of a string, in hexadecimal.
-    Sha1,
-    /// The SHA-256 digest of a string, in hexadecimal.
-    Sha256,
-    /// A string as a value in a URL's query.
-    UrlEncode,
-    /// The value that a JSON string holds.
-    ParseJson,
-    /// The first characters of a string, or the first elements of a list.
-    Take,
-    /// A string or a list without its first characters or elements.
-    Drop,
-    /// Splits a string at a separator, and keeps empty parts.
-    SplitAll,
-    /// Replaces each match of a regular expression. The replacement can name groups, as `$1` or `${name}`.
-    ReplaceMatches,
-    /// The first match of a regular expression: a string, or a list or an object of its groups.
-    FirstMatch,
-    /// An element of a list, by an index that wraps around.
-    Element,
-    /// A list of strings in order.
-    Sort,
-    /// The elements of two lists.
-    Concat,
-    /// A list with the elements of nested lists in their place, at any depth.
-    Flatten,
+codes! {
+    /// A function of a [`Formula`]. Those that Pkl also has give the same results as there.
+    #[non_exhaustive]
+    Function {
+        /// Concatenates its arguments.
+        Text = "text",
+        /// A list of its arguments.
+        Array = "array",
+        /// An object of alternating keys and values.
+        Object = "object",
+        /// A value as compact JSON, with sorted keys.
+        Json = "json",
+        /// A value as block-style YAML, with sorted keys.
+        Yaml = "yaml",
+        /// The base64 encoding of a string.
+        Base64 = "base64",
+        /// Splits a string at a separator, and drops empty trailing parts.
+        Split = "split",
+        /// Joins a list with a separator.
+        Join = "join",
+        /// Replaces each occurrence of a string.
+        ReplaceAll = "replaceAll",
+        /// Converts a string to upper case.
+        ToUpperCase = "toUpperCase",
+        /// Converts a string to lower case.
+        ToLowerCase = "toLowerCase",
+        /// An element of a list, or a member of an object.
+        At = "at",
+        /// The first argument, or the second if the first is null or missing.
+        OrElse = "orElse",
+        /// A value as compact JSON in which `<`, `>` and `&` are escaped, and numbers have no exponent.
+        HtmlSafeJson = "htmlSafeJson",
+        /// The MD5 digest of a string, in hexadecimal.
+        Md5 = "md5",
+        /// The SHA-1 digest of a string, in hexadecimal.
+        Sha1 = "sha1",
+        /// The SHA-256 digest of a string, in hexadecimal.
+        Sha256 = "sha256",
+        /// A string as a value in a URL's query.
+        UrlEncode = "urlEncode",
+        /// The value that a JSON string holds.
+        ParseJson = "parseJson",
+        /// The first characters of a string, or the first elements of a list.
+        Take = "take",
+        /// A string or a list without its first characters or elements.
+        Drop = "drop",
+        /// Splits a string at a separator, and keeps empty parts.
+        SplitAll = "splitAll",
+        /// Replaces each match of a regular expression. The replacement can name groups, as `$1` or `${name}`.
+        ReplaceMatches = "replaceMatches",
+        /// The first match of a regular expression: a string, or a list or an object of its groups.
+        FirstMatch = "firstMatch",
+        /// An element of a list, by an index that wraps around.
+        Element = "element",
+        /// A list of strings in order.
+        Sort = "sort",
+        /// The elements of two lists.
+        Concat = "concat",
+        /// A list with the elements of nested lists in their place, at any depth.
+        Flatten = "flatten",
+    }
 }
 
 impl Function {
     /// Its name in a forma.
     pub fn name(self) -> &'static str {
-        match self {
-            Self::Text => "text",
-            Self::Array => "array",
-            Self::Object => "object",
-            Self::Json => "json",
-            Self::Yaml => "yaml",
-            Self::Base64 => "base64",
-            Self::Split => "split",
-            Self::Join => "join",
-            Self::ReplaceAll => "replaceAll",
-            Self::ToUpperCase => "toUpperCase",
-            Self::ToLowerCase => "toLowerCase",
-            Self::At => "at",
-            Self::OrElse => "orElse",
-            Self::HtmlSafeJson => "htmlSafeJson",
-            Self::Md5 => "md5",
-            Self::Sha1 => "sha1",
-            Self::Sha256 => "sha256",
-            Self::UrlEncode => "urlEncode",
-            Self::ParseJson => "parseJson",
-            Self::Take => "take",
-            Self::Drop => "drop",
-            Self::SplitAll => "splitAll",
-            Self::ReplaceMatches => "replaceMatches",
-            Self::FirstMatch => "firstMatch",
-            Self::Element => "element",
-            Self::Sort => "sort",
-            Self::Concat => "concat",
-            Self::Flatten => "flatten",
-        }
+        self.as_str()
     }
 
     /// Whether a forma writes it as a method of its first argument.
