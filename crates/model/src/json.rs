@@ -99,9 +99,7 @@ fn write_canonical(value: &Json, out: &mut String) {
 
 /// The SHA-256 of some bytes as 64 hexadecimal digits.
 pub fn sha256_hex(bytes: &[u8]) -> String {
-    const DIGITS: &[u8; 16] = b"0123456789abcdef";
-    let digits = Sha256::digest(bytes).into_iter().flat_map(|byte| [byte >> 4, byte & 15]);
-    digits.map(|digit| char::from(DIGITS[usize::from(digit)])).collect()
+    formwork_secret::hex(&Sha256::digest(bytes))
 }
 
 #[cfg(test)]

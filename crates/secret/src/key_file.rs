@@ -98,35 +98,30 @@ impl InstanceKey {
         Self::load(path)?.ok_or_else(|| create_error(io::ErrorKind::NotFound.into()))
     }
 
-    /// The key in a file, or `None` when there is no file.
+    /// The key in a file, or `None` when there is no file. A file that other users can access is rejected.
     ///
     /// # Errors
     /// As [`load_or_create`](Self::load_or_create), but for [`KeyError::Create`].
     pub fn load(path: &Path) -> Result<Option<Self>, KeyError> {
-        load(path)
+        let read_error = |source| KeyError::Read { path: path.to_owned(), source };
+        let file = match File::open(path) {
+            Ok(file) => file,
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+            Err(error) => return Err(read_error(error)),
+        };
+        // Asked of the open file and not of the path, so that nobody can swap it in between.
+        let mode = file.metadata().map_err(read_error)?.permissions().mode() & 0o7777;
+        if mode & 0o077 != 0 {
+            return Err(KeyError::Exposed { path: path.to_owned(), mode });
+        }
+        let mut content = Zeroizing::new(Vec::with_capacity(256));
+        file.take(READ_LIMIT).read_to_end(&mut content).map_err(read_error)?;
+        let text = content.strip_suffix(b"\n").unwrap_or(&content);
+        let bytes = hex::decode(text)
+            .map(Zeroizing::new)
+            .map_err(|source| KeyError::MalformedFile { path: path.to_owned(), source })?;
+        Ok(Some(Self::from_bytes(*bytes)))
     }
-}
-
-/// Reads a key file, and rejects one that other users can access.
-fn load(path: &Path) -> Result<Option<InstanceKey>, KeyError> {
-    let read_error = |source| KeyError::Read { path: path.to_owned(), source };
-    let file = match File::open(path) {
-        Ok(file) => file,
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-        Err(error) => return Err(read_error(error)),
-    };
-    // Asked of the open file and not of the path, so that nobody can swap it in between.
-    let mode = file.metadata().map_err(read_error)?.permissions().mode() & 0o7777;
-    if mode & 0o077 != 0 {
-        return Err(KeyError::Exposed { path: path.to_owned(), mode });
-    }
-    let mut content = Zeroizing::new(Vec::with_capacity(256));
-    file.take(READ_LIMIT).read_to_end(&mut content).map_err(read_error)?;
-    let text = content.strip_suffix(b"\n").unwrap_or(&content);
-    let bytes = hex::decode(text)
-        .map(Zeroizing::new)
-        .map_err(|source| KeyError::MalformedFile { path: path.to_owned(), source })?;
-    Ok(Some(InstanceKey::from_bytes(*bytes)))
 }
 
 /// Writes the key under the path's name unless a file of that name exists, which then stays.

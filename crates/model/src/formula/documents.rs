@@ -4,6 +4,7 @@
 //! same bytes, so that a document does not change when one of its values becomes a reference.
 
 use crate::Json;
+use serde_json::Number;
 use std::fmt::Write as _;
 
 /// Whole numbers below this are exact in a float.
@@ -17,13 +18,20 @@ const RESERVED: [&str; 9] = ["y", "n", "yes", "no", "on", "off", "true", "false"
 
 /// Writes compact JSON with sorted keys.
 pub(super) fn json(value: &Json) -> String {
+    compact(value, number, escaped)
+}
+
+/// Writes JSON without spaces and with sorted keys. `escape` gives the content of a string literal.
+fn compact(value: &Json, number: fn(&Number) -> String, escape: fn(&str) -> String) -> String {
+    let inner = |value| compact(value, number, escape);
     match value {
         Json::Null | Json::Bool(_) => value.to_string(),
         Json::Number(value) => number(value),
-        Json::String(text) => quoted(text),
-        Json::Array(items) => format!("[{}]", items.iter().map(json).collect::<Vec<_>>().join(",")),
+        Json::String(text) => format!("\"{}\"", escape(text)),
+        Json::Array(items) => format!("[{}]", items.iter().map(inner).collect::<Vec<_>>().join(",")),
         Json::Object(members) => {
-            let members = sorted(members).map(|(key, member)| format!("{}:{}", quoted(key), json(member)));
+            let members =
+                sorted(members).map(|(key, member)| format!("\"{}\":{}", escape(key), inner(member)));
             format!("{{{}}}", members.collect::<Vec<_>>().join(","))
         }
     }
@@ -31,20 +39,11 @@ pub(super) fn json(value: &Json) -> String {
 
 /// JSON as Go's standard library writes it. Its bytes matter where a document is hashed.
 pub(super) fn html_safe_json(value: &Json) -> String {
-    match value {
-        Json::Null | Json::Bool(_) => value.to_string(),
-        Json::Number(number) => match number.as_f64() {
-            Some(float) if number.is_f64() => (float + 0.0).to_string(),
-            _ => number.to_string(),
-        },
-        Json::String(text) => format!("\"{}\"", html_safe(text)),
-        Json::Array(items) => format!("[{}]", items.iter().map(html_safe_json).collect::<Vec<_>>().join(",")),
-        Json::Object(members) => {
-            let members = sorted(members)
-                .map(|(key, member)| format!("\"{}\":{}", html_safe(key), html_safe_json(member)));
-            format!("{{{}}}", members.collect::<Vec<_>>().join(","))
-        }
-    }
+    let without_exponent = |number: &Number| match number.as_f64() {
+        Some(float) if number.is_f64() => (float + 0.0).to_string(),
+        _ => number.to_string(),
+    };
+    compact(value, without_exponent, html_safe)
 }
 
 /// Escapes the content of a JSON string as Go does, which includes `<`, `>` and `&`.
@@ -149,7 +148,7 @@ pub(super) fn escaped(text: &str) -> String {
 }
 
 /// A number as Pkl prints it, except that a whole one has no fraction, and an exponent has the sign that YAML 1.1 needs.
-fn number(number: &serde_json::Number) -> String {
+fn number(number: &Number) -> String {
     if !number.is_f64() {
         return number.to_string();
     }
