@@ -1,6 +1,6 @@
 //! References: a value of one resource that is used in the properties of another.
 
-use crate::{Label, Path, StackKey, TargetName, TypeName};
+use crate::{Label, Path, Segment, StackKey, TargetName, TypeName};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::sync::Arc;
@@ -53,6 +53,29 @@ pub enum RefPath {
     Property(Path),
     /// A named output of its type.
     Output(Arc<str>),
+}
+
+impl RefPath {
+    /// The path that it names among the properties; `None` for the native id.
+    pub fn property(&self) -> Option<Path> {
+        match self {
+            Self::NativeId => None,
+            Self::Property(path) => Some(path.clone()),
+            Self::Output(name) => Some(Path::root().key(Arc::clone(name))),
+        }
+    }
+
+    /// The top-level property or output that it lies in.
+    pub fn top_level_name(&self) -> Option<&Arc<str>> {
+        match self {
+            Self::NativeId => None,
+            Self::Property(path) => match path.segments().first()? {
+                Segment::Key(name) => Some(name),
+                Segment::Index(_) => None,
+            },
+            Self::Output(name) => Some(name),
+        }
+    }
 }
 
 /// Whether a referenced value may be shown.

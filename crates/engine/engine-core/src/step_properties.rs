@@ -256,11 +256,7 @@ impl Resolver<'_, '_> {
         let Ref { path, json, visibility, .. } = &*bound.reference;
         let row = (self.rows)(&bound.row)?;
         let object = row.current.as_ref().filter(|object| object.lends_secrets())?;
-        let path: Path = match path {
-            RefPath::NativeId => return None,
-            RefPath::Property(path) => path.clone(),
-            RefPath::Output(name) => Path::root().key(name.clone()),
-        };
+        let path = path.property()?;
         let sealed = match part(&object.sent, path.segments()) {
             Some(StoredPart::Tree(Stored::Leaf(StoredLeaf::Sealed { slot, .. }))) => {
                 Some((row.id.clone(), slot.clone()))

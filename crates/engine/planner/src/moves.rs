@@ -74,15 +74,13 @@ pub fn referred_value(row: &Row, reference: &Ref) -> Option<Json> {
         return None;
     }
     let object = row.current.as_ref()?;
-    let property = |path: &Path| {
-        // Prefer the provider's response to the last write (`echo`) to the value that was sent.
-        let answered = if omits_secret(&object.echo, path) { None } else { object.echo.at(path) };
-        in_clear(answered.or_else(|| object.sent.at(path))?)
-    };
-    let value = match &reference.path {
-        RefPath::NativeId => object.native_id.as_str().into(),
-        RefPath::Property(path) => property(path)?,
-        RefPath::Output(name) => property(&Path::of([name]))?,
+    let value = match reference.path.property() {
+        None => object.native_id.as_str().into(),
+        Some(path) => {
+            // Prefer the provider's response to the last write (`echo`) to the value that was sent.
+            let answered = if omits_secret(&object.echo, &path) { None } else { object.echo.at(&path) };
+            in_clear(answered.or_else(|| object.sent.at(&path))?)?
+        }
     };
     crate::planning::select_part(value, reference.json.as_ref())
 }

@@ -4,7 +4,6 @@
 //! has beyond those: secrets that were pasted into live values, and checksums of secrets.
 
 use super::ApplyForma;
-use crate::records::values::referred_path;
 use formwork_core_model::group::{destroyed_objects, inner_addresses, is_root};
 use formwork_core_model::{
     Action, Condition, DeletionPolicy, Expr, ExprLeaf, Json, Mode, ObjectAction, Observation, Path, Plan,
@@ -275,7 +274,7 @@ impl Positions {
         let RefTarget::Resource { stack, type_name, label } = &reference.to else { return None };
         let stack = stack.as_ref().map_or(own_stack, |key| &*key.name);
         let type_name = type_name.as_ref().map(ToString::to_string);
-        let path = referred_path(reference).unwrap_or_default();
+        let path = reference.path.property().unwrap_or_default();
         Some((self.find(stack, label.as_str(), type_name.as_deref())?, path))
     }
 }

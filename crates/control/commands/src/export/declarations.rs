@@ -4,7 +4,6 @@
 
 use crate::records::from_rows::declared_parts;
 use crate::records::stacks::outputs::{StackRows, row_of};
-use crate::records::values::referred_path;
 use formwork_core_model::{
     Expr, ExprLeaf, Function, Json, Operand, Part, Ref, RefTarget, Row, Secret, SecretSlots, Stored,
     StoredLeaf, Term, Visibility,
@@ -51,7 +50,7 @@ impl ReferenceResolver {
         Reference {
             name: reference.to_string(),
             resource,
-            path: referred_path(reference),
+            path: reference.path.property(),
             json: reference.json.clone(),
             is_secret: is_opaque || is_hidden,
             value: shown.map(Secret::new).or_else(|| self.revealed.get(reference).cloned()),

@@ -12,7 +12,7 @@ use crate::shared::targets::is_target_named;
 use crate::shared::targets::replacement::changed_keys;
 use formwork_core_model::target::CONFIG;
 use formwork_core_model::{
-    Action, BoundRef, Desired, Expr, ExprLeaf, InputLeaf, Label, Object, Path, Plan, ProjectId, Ref, RefPath,
+    Action, BoundRef, Desired, Expr, ExprLeaf, InputLeaf, Label, Object, Path, Plan, ProjectId, Ref,
     RefTarget, ResourceDesired, Row, RowId, RowRef, StackId, Step, Stored, StoredLeaf, TARGET_STACK,
     Visibility, digests_in, is_target_stack, references_in, secret_paths_of, target_stack,
 };
@@ -271,11 +271,7 @@ impl<'r> SecretPaths<'r> {
 
     /// Whether the part of a row that a reference selects is, contains or lies within a secret.
     fn selects_secret(&self, row: &RowId, reference: &Ref) -> bool {
-        let selected = match &reference.path {
-            RefPath::NativeId => return false,
-            RefPath::Property(path) => path.clone(),
-            RefPath::Output(name) => Path::root().key(name.clone()),
-        };
+        let Some(selected) = reference.path.property() else { return false };
         self.paths
             .get(row)
             .into_iter()

@@ -10,7 +10,7 @@ use crate::reads::secret_request;
 use crate::targets::{Config, TargetLocation, target_row};
 use crate::{Misplaced, ScopeRecord, Standing};
 use formwork_core_model::{
-    ErrorCode, Failure, Json, Object, Path, Ref, RefPath, Row, RowId, Secret, Stored, StoredLeaf, TargetRev,
+    ErrorCode, Failure, Json, Object, Path, Ref, Row, RowId, Secret, Stored, StoredLeaf, TargetRev,
     omits_secret, target_stack,
 };
 use formwork_plugin::{OperationErrorCode, ResourcePlugin};
@@ -30,7 +30,7 @@ impl Observer {
         let Some((row, object)) = row.as_ref().and_then(|row| Some((row, row.current.as_ref()?))) else {
             return Err(unavailable(reference, "its resource no longer exists"));
         };
-        let Some(path) = path_of(reference) else {
+        let Some(path) = reference.path.property() else {
             return Ok(Secret::new(Json::from(object.native_id.as_str())));
         };
         if let Some(value) = held_in_clear(object, &path) {
@@ -133,15 +133,6 @@ impl Observer {
                 Err(unavailable(reference, "its provider does not respond"))
             }
         }
-    }
-}
-
-/// The path that a reference names among an object's properties; `None` for its native id.
-pub(super) fn path_of(reference: &Ref) -> Option<Path> {
-    match &reference.path {
-        RefPath::NativeId => None,
-        RefPath::Property(path) => Some(path.clone()),
-        RefPath::Output(name) => Some(Path::root().key(name.clone())),
     }
 }
 

@@ -3,7 +3,7 @@
 //!
 //! Only credentials are renewed. A new address or file needs a plan, which checks where the target then leads.
 
-use super::fetch::{part_of, path_of};
+use super::fetch::part_of;
 use crate::calls::answer::response_or_error;
 use crate::calls::bounded;
 use crate::calls::rate::Share;
@@ -141,7 +141,7 @@ impl Observer {
         let choice = self.shared.versions().for_reading(&source.stack).await;
         let values = choice.scope(self.read_again(source, &first.reference)).await?;
         for setting in settings {
-            let Some(path) = path_of(&setting.reference) else { continue };
+            let Some(path) = setting.reference.path.property() else { continue };
             let value = path.get(values.expose()).filter(|value| !value.is_null()).cloned();
             let now = value.and_then(|value| part_of(value, &setting.reference).ok());
             // Credentials take their new values. Any other setting must be unchanged, or nothing is renewed.

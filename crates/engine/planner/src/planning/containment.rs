@@ -4,7 +4,6 @@
 
 use super::edges::dotted;
 use super::request_index::{Referent, RequestIndex};
-use super::resolve::property;
 use super::tiers::text_at;
 use crate::opinion::overlap;
 use formwork_core_model::group::{InnerAction, RESOURCES, inner_path, is_action, is_state_only};
@@ -44,7 +43,7 @@ impl RequestIndex<'_> {
             .filter_map(|(path, prefix)| leading_reference(resource.properties.at(path)?, prefix));
         references.any(|reference| {
             self.find(stack, &reference.to) == Referent::Node(container)
-                && property(&reference).is_none_or(|asked| !places.contains(&asked))
+                && reference.path.property().is_none_or(|asked| !places.contains(&asked))
         })
     }
 
@@ -69,7 +68,9 @@ impl RequestIndex<'_> {
         reference: &Ref,
         is_from_group: bool,
     ) -> bool {
-        let (Some((_, live)), Some(path)) = (self.object_of(node), property(reference)) else { return false };
+        let (Some((_, live)), Some(path)) = (self.object_of(node), reference.path.property()) else {
+            return false;
+        };
         // The plan of a group that may only have lost its objects has unknown outputs, which may stay.
         if step.rereads_after.is_empty()
             && planned_changes(step).iter().any(|change| overlap(&change.path, &path))
@@ -140,7 +141,7 @@ pub fn replaced_in_group(step: &Step) -> impl Iterator<Item = &str> {
 /// Whether a reference to a group may lead to an object that its update [replaces](replaced_in_group): the output has that
 /// object's name now, or becomes unknown, as its computed values do. `live` has the group's current properties.
 pub fn refers_to_replaced(step: &Step, live: &Stored, reference: &Ref) -> bool {
-    let Some(path) = property(reference) else { return false };
+    let Some(path) = reference.path.property() else { return false };
     let becomes_unknown = planned_changes(step).iter().any(|change| {
         overlap(&change.path, &path) && change.after.as_ref().is_some_and(|after| !after.is_known())
     });

@@ -2,7 +2,6 @@
 
 use super::draft::PlanDraft;
 use super::request_index::Referent;
-use super::resolve::property;
 use crate::opinion::Opinion;
 use formwork_core_model::generator::{draws_again, is_generator};
 use formwork_core_model::{Action, Planned, PlannedLeaf, Ref, Visibility};
@@ -42,7 +41,8 @@ impl<'d, 'a> Draws<'d, 'a> {
             return reference.visibility == Visibility::Opaque;
         }
         // Only secrets are followed, which keeps a long chain of other references cheap.
-        let passed = step.after.as_ref().zip(property(reference)).and_then(|(after, path)| after.at(&path));
+        let passed =
+            step.after.as_ref().zip(reference.path.property()).and_then(|(after, path)| after.at(&path));
         passed.is_some_and(|value| {
             matches!(value, Planned::Leaf(PlannedLeaf::Unknown { secret: true, .. }))
                 && self.are_awaited_by(self.draft.index.node(node).stack, &value)

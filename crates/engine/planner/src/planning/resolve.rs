@@ -16,7 +16,7 @@ mod staying;
 mod watched;
 
 pub(crate) use dangling::is_never_reported;
-pub(crate) use foreseen::{Sources, property};
+pub(crate) use foreseen::Sources;
 pub(crate) use from_state::from_state;
 pub(crate) use partial_texts::partial_texts;
 pub(crate) use watched::watched_values;
@@ -429,8 +429,10 @@ impl<'r, 'a> Resolver<'r, 'a> {
         if answered.as_plain().is_some() {
             return RefValue::Unknown;
         }
-        let digest =
-            property(reference).and_then(|path| secret_digest_at(answered, &path, self.index.request.key));
+        let digest = reference
+            .path
+            .property()
+            .and_then(|path| secret_digest_at(answered, &path, self.index.request.key));
         digest.map_or(RefValue::Unknown, |digest| RefValue::Secret(self.part(digest, reference)))
     }
 
@@ -479,14 +481,7 @@ impl<'r, 'a> Resolver<'r, 'a> {
 
     /// Whether the referenced property is create-only in its type's schema.
     fn is_declared_fixed(&self, node: u32, asked: &RefPath) -> bool {
-        let name = match asked {
-            RefPath::Property(path) => match path.segments().first() {
-                Some(Segment::Key(name)) => name,
-                _ => return false,
-            },
-            RefPath::Output(name) => name,
-            RefPath::NativeId => return false,
-        };
+        let Some(name) = asked.top_level_name() else { return false };
         let kind = self.index.node(node).kind;
         self.index.kind(kind).schema().is_some_and(|schema| hint(schema, name).create_only)
     }
@@ -497,11 +492,7 @@ impl<'r, 'a> Resolver<'r, 'a> {
         if !object.lends_secrets() {
             return RefValue::Unknown;
         }
-        let path = match &reference.path {
-            RefPath::NativeId => return RefValue::Unknown,
-            RefPath::Property(path) => path.clone(),
-            RefPath::Output(name) => Path::root().key(name.clone()),
-        };
+        let Some(path) = reference.path.property() else { return RefValue::Unknown };
         if reference.visibility != Visibility::Opaque {
             match subtree(&object.sent, path.segments()) {
                 Some(Stored::Leaf(StoredLeaf::Sealed { .. })) => {}

@@ -3,7 +3,7 @@
 use super::case::DeclaredResource;
 use super::request_index::{Referent, RequestIndex};
 use crate::secrecy::Secrecy;
-use formwork_core_model::{ExprLeaf, Part, Path, Ref, RefPath, Segment, Stored, Tree, Visibility};
+use formwork_core_model::{ExprLeaf, Part, Path, Ref, Segment, Stored, Tree, Visibility};
 use std::collections::BTreeSet;
 
 impl RequestIndex<'_> {
@@ -31,11 +31,7 @@ impl RequestIndex<'_> {
             if reference.visibility == Visibility::Opaque {
                 return true;
             }
-            let path = match &reference.path {
-                RefPath::Property(path) => path.clone(),
-                RefPath::Output(name) => Path::root().key(name.clone()),
-                RefPath::NativeId => continue,
-            };
+            let Some(path) = reference.path.property() else { continue };
             let Some(Segment::Key(name)) = path.segments().first() else { continue };
             let (rules, object, node) = match self.find(stack, &reference.to) {
                 Referent::Node(at) if followed.insert((at, path.clone())) => {

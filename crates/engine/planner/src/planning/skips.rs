@@ -8,8 +8,8 @@ use super::matching::UncheckedMove;
 use super::request_index::{Referent, RequestIndex};
 use crate::PlanRequest;
 use formwork_core_model::{
-    Action, BoundRef, Diagnostic, Diagnostics, Json, Label, Observation, Path, Plan, RefPath, RefTarget, Row,
-    RowId, RowRef, StackId, TARGET_TYPE, TypeName, is_target_stack, same, target_stack,
+    Action, BoundRef, Diagnostic, Diagnostics, Json, Label, Observation, Plan, RefTarget, Row, RowId, RowRef,
+    StackId, TARGET_TYPE, TypeName, is_target_stack, same, target_stack,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -328,11 +328,7 @@ impl<'a> RequestIndex<'a> {
         let Observation::Present { properties, .. } = &self.request.skips.drift(row)?.observation else {
             return Some(row.clone());
         };
-        let path = match &bound.reference.path {
-            RefPath::NativeId => return None,
-            RefPath::Property(path) => path.clone(),
-            RefPath::Output(name) => Path::of([name]),
-        };
+        let path = bound.reference.path.property()?;
         let object = self.request.rows[*self.row_index.get(row)?].current.as_ref()?;
         let (echo, live) = (object.echo.comparable(), properties.comparable());
         let was = path.get(&echo).unwrap_or(&Json::Null);

@@ -12,7 +12,6 @@ use crate::planning::common::resource_of_step;
 use crate::planning::losses::{ValueSources, destroying_steps};
 use crate::records::formations::names::active_outputs;
 use crate::records::stacks::StackDoc;
-use crate::records::values::referred_path;
 use async_trait::async_trait;
 use formwork_core_model::{
     Action, ErrorCode, Json, Plan, ProjectId, Ref, RefTarget, Secret, Segment, Step, references_in,
@@ -315,7 +314,7 @@ fn refers_to(reference: &Ref, resource: &Resource) -> bool {
 
 /// The attribute that a reference reads; `None` if it depends on all of them.
 fn attribute(reference: &Ref) -> Option<String> {
-    let path = referred_path(reference)?;
+    let path = reference.path.property()?;
     if let Segment::Key(name) = path.segments().first()? { Some(name.to_string()) } else { None }
 }
 

@@ -1,7 +1,6 @@
 //! A plan's effect on the value of a reference, as far as its steps tell.
 
 use super::references::overlaps;
-use crate::records::values::referred_path;
 use formwork_core_model::{Action, Json, Object, Patch, Path, Plan, Planned, Ref, Step, same};
 use formwork_planner::{is_create_only, renames_object};
 use formwork_services::records::stack_users::ValueEffect;
@@ -41,7 +40,7 @@ pub(super) fn new_value(
         _ => return None,
     };
     let gets_new_id = is_new_object || step.action == Action::Update && renames_object(plan, step);
-    let Some(path) = referred_path(reference) else { return gets_new_id.then_some(NewValue::Unknown) };
+    let Some(path) = reference.path.property() else { return gets_new_id.then_some(NewValue::Unknown) };
     if step.unchanged.contains(&path) {
         return None;
     }

@@ -2,7 +2,6 @@
 
 use crate::records::from_rows::expression;
 use crate::records::stacks::outputs::resolved;
-use crate::records::values::referred_path;
 use formwork_core_model::{
     Digest, Expr, InstanceKey, Json, Operand, Path, ProjectId, Ref, RefTarget, Row, Segment, StackId, Stored,
     Visibility, digest_of, digest_of_part, references_in, same, secret_digest_at,
@@ -82,7 +81,7 @@ fn secret_digests(row: &Row, reference: &Ref, key: &InstanceKey) -> Vec<Digest> 
     if let Operand::Known(value) = clear_value(row, reference) {
         digests.push(digest_of(key, &value));
     }
-    if let Some((object, path)) = row.current.as_ref().zip(referred_path(reference)) {
+    if let Some((object, path)) = row.current.as_ref().zip(reference.path.property()) {
         let wholes =
             secret_digest_at(&object.echo, &path, key).into_iter().chain(row.secret_fingerprint(key, &path));
         let part = reference.json.as_ref();
@@ -111,7 +110,7 @@ pub(super) fn named_stack(reference: &Ref) -> Option<StackId> {
 
 /// A referenced value of a row, as messages name it.
 pub(super) fn value_name(row: &Row, reference: &Ref) -> String {
-    referred_path(reference).map_or_else(|| row.label.to_string(), |path| format!("{}.{path}", row.label))
+    reference.path.property().map_or_else(|| row.label.to_string(), |path| format!("{}.{path}", row.label))
 }
 
 /// Whether one path lies at or below the other. A reference spells the index of a list as a key.

@@ -11,8 +11,8 @@ use super::kept_secrecy::own_digest;
 use super::managed;
 use crate::shared::history::{EarlierRows, HistorySubject, NewSecrets, read_entry};
 use formwork_core_model::{
-    BoundRef, Event, Failure, Inputs, Label, OperationId, OperationRecord, Path, Plan, Planned, RefPath, Row,
-    RowId, StackId, Step, Stored, Timestamp, is_target_stack, secret_paths_of,
+    BoundRef, Event, Failure, Inputs, Label, OperationId, OperationRecord, Path, Plan, Planned, Row, RowId,
+    StackId, Step, Stored, Timestamp, is_target_stack, secret_paths_of,
 };
 use formwork_planner::SecretIndex;
 use formwork_services::error::ControlError;
@@ -103,11 +103,7 @@ impl LaterSecrets {
 
     /// Whether a reference selects a secret, a part of one, or a value that contains one.
     fn leads_to_secret(&self, bound: &BoundRef) -> bool {
-        let path = match &bound.reference.path {
-            RefPath::NativeId => return false,
-            RefPath::Property(path) => path.clone(),
-            RefPath::Output(name) => Path::of([name]),
-        };
+        let Some(path) = bound.reference.path.property() else { return false };
         // A plan does not know the values of a row that it creates.
         let Some(row) = bound.row.existing() else { return false };
         let places = self.of_row(row);

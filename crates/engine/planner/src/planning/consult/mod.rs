@@ -14,8 +14,8 @@ use super::request_index::{Referent, RequestIndex};
 use crate::change::{ChangeDecision, DeclaredProperties, ExistingObject, merged_into_existing, provider};
 use crate::opinion::{Opinion, Opinions, Question, QuestionTarget};
 use formwork_core_model::{
-    Certainty, ExprLeaf, Ownership, PatchOp, Path, Planned, RefPath, Segment, Stored, StoredLeaf,
-    omitted_secrets, same,
+    Certainty, ExprLeaf, Ownership, PatchOp, Path, Planned, Segment, Stored, StoredLeaf, omitted_secrets,
+    same,
 };
 use rustc_hash::{FxHashMap, FxHashSet};
 use std::sync::Arc;
@@ -373,14 +373,7 @@ impl<'w, 'a> ProviderRound<'w, 'a> {
             let mut referred = FxHashSet::default();
             for (stack, expr) in resources.chain(outputs) {
                 for_each_ref(expr, &mut |reference| {
-                    let name = match &reference.path {
-                        RefPath::Output(name) => Some(name),
-                        RefPath::Property(path) => match path.segments().first() {
-                            Some(Segment::Key(name)) => Some(name),
-                            _ => None,
-                        },
-                        RefPath::NativeId => None,
-                    };
+                    let name = reference.path.top_level_name();
                     if let (Referent::Node(node), Some(name)) = (index.find(stack, &reference.to), name) {
                         referred.insert((node, Arc::clone(name)));
                     }

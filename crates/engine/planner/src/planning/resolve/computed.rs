@@ -3,7 +3,7 @@
 //! A formula is a computation, such as `split`, on references and secrets. A secret is known here only by its digest.
 
 use super::dangling::is_never_reported;
-use super::foreseen::{Prediction, property};
+use super::foreseen::Prediction;
 use super::{RefValue, Resolver, descend, subtree};
 use crate::change::View;
 use crate::opinion::Piece;
@@ -131,7 +131,7 @@ impl Resolver<'_, '_> {
         if is_never_reported(self.index, self.stack, reference) {
             return true;
         }
-        let Some(path) = property(reference) else { return false };
+        let Some(path) = reference.path.property() else { return false };
         let (there, read) = match self.index.find(self.stack, &reference.to) {
             Referent::Node(node) => {
                 let stays = self.outcome(node).is_some_and(|outcome| outcome.settled)

@@ -2,7 +2,7 @@
 //!
 //! A whole property may be missing because no response has it, so only a part of one that is there counts.
 
-use super::foreseen::{Prediction, property};
+use super::foreseen::Prediction;
 use super::{RefValue, Resolver, descend, subtree};
 use crate::change::View;
 use crate::opinion::is_within;
@@ -45,7 +45,7 @@ struct Unreported<'a> {
 impl<'a> Unreported<'a> {
     /// The content that a reference asks about, if the resource gives it in the secret property of its type.
     fn find(index: &'a RequestIndex<'_>, stack: usize, reference: &Ref) -> Option<Self> {
-        let asked = property(reference)?;
+        let asked = reference.path.property()?;
         let find = |type_name, is_given: &dyn Fn(&Path) -> bool| {
             let content = index.request.hints.contents(type_name).iter().find(|content| {
                 content.revealing_keys().any(|key| asked == Path::of([key.as_str()]))
@@ -108,7 +108,7 @@ impl Resolver<'_, '_> {
 
     /// The reason why a reference into a property has no value; `None` if it has or may get one.
     fn gap_of(&self, reference: &Ref) -> Option<Gap> {
-        let path = property(reference).filter(|path| path.segments().len() > 1)?;
+        let path = reference.path.property().filter(|path| path.segments().len() > 1)?;
         let (object, answered) = match self.index.find(self.stack, &reference.to) {
             Referent::Node(node) => {
                 let outcome = self.outcome(node)?;

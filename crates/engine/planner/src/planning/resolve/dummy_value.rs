@@ -1,6 +1,5 @@
 //! Resolves the references to values that generators are yet to draw, to dummy values. Only questions to providers have those.
 
-use super::foreseen::property;
 use super::{RefValue, Resolver, select_part};
 use crate::planning::consult::ReferenceValues;
 use crate::planning::request_index::Referent;
@@ -22,7 +21,7 @@ impl Resolver<'_, '_> {
     fn dummy_value(&self, reference: &Ref) -> Option<Json> {
         let Referent::Node(node) = self.index.find(self.stack, &reference.to) else { return None };
         let resource = self.index.node(node).resource;
-        let path = property(reference)?;
+        let path = reference.path.property()?;
         let drawn =
             resource.handling.dummy_value.as_ref().and_then(|values| path.get(values.expose()).cloned());
         let value = drawn.or_else(|| self.passed_on(node, &path))?;

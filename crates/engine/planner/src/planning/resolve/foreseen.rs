@@ -8,7 +8,7 @@ use crate::opinion::{Piece, SecretSource, data_id, is_null_output, is_within, ov
 use crate::planning::consult::ReferenceValues;
 use crate::planning::draft::{NativeIdEffect, PlannedOutcome};
 use crate::planning::request_index::Referent;
-use formwork_core_model::{Digest, Json, Part, Path, Ref, RefPath, Secret, Stored, StoredLeaf};
+use formwork_core_model::{Digest, Json, Part, Path, Ref, Secret, Stored, StoredLeaf};
 use std::cell::RefCell;
 
 /// The pieces of each secret in a declaration.
@@ -43,7 +43,7 @@ impl Resolver<'_, '_> {
         let json = reference.json.as_ref();
         // A data source was read while planning, so its values are known.
         if let Some(values) = &opinion.values {
-            let Some(path) = property(reference) else {
+            let Some(path) = reference.path.property() else {
                 return Prediction::Value(select(data_id(values).as_str().into(), json));
             };
             return Prediction::Value(match descend(View::of(values), path.segments()) {
@@ -57,7 +57,7 @@ impl Resolver<'_, '_> {
         // Otherwise the opinion is a plan. It counts for an update in place, and for the outputs of a new group.
         let stays = self.planned_outcomes[node as usize]
             .is_some_and(|outcome| outcome.identity == NativeIdEffect::Stays);
-        let Some(path) = property(reference) else { return Prediction::Nothing };
+        let Some(path) = reference.path.property() else { return Prediction::Nothing };
         if self.values != ReferenceValues::Planned || !(stays || self.is_new_output(node, &path)) {
             return Prediction::Nothing;
         }
@@ -80,7 +80,7 @@ impl Resolver<'_, '_> {
     /// Whether a reference names a secret output that its resource's step leaves as it is.
     pub(super) fn is_left_unchanged(&self, outcome: PlannedOutcome, reference: &Ref) -> bool {
         let step = self.steps.get(outcome.step.index());
-        step.zip(property(reference)).is_some_and(|(step, path)| step.unchanged.contains(&path))
+        step.zip(reference.path.property()).is_some_and(|(step, path)| step.unchanged.contains(&path))
     }
 
     /// Whether a path leads into a secret of a data source, such as a sensitive map, and the stored values
@@ -151,7 +151,7 @@ impl Resolver<'_, '_> {
     /// Describes where the referenced secret of another resource can be fetched.
     pub(super) fn lent(&self, reference: &Ref) -> Option<Piece> {
         let index = self.index;
-        let path = property(reference)?;
+        let path = reference.path.property()?;
         let found = index.find(self.stack, &reference.to);
         let row = index.row_of(found);
         let (stack, label, object, read) = match found {
@@ -193,14 +193,5 @@ impl Resolver<'_, '_> {
             written,
             planned: planned.map(|planned| planned.value),
         })))
-    }
-}
-
-/// The path that a reference names among the properties; `None` for the native id.
-pub(crate) fn property(reference: &Ref) -> Option<Path> {
-    match &reference.path {
-        RefPath::NativeId => None,
-        RefPath::Property(path) => Some(path.clone()),
-        RefPath::Output(name) => Some(Path::root().key(name.clone())),
     }
 }

@@ -1,7 +1,6 @@
 //! The outputs that a group's plan knows before its step has run: those of a new group, secret ones, and those that it knows
 //! in part.
 
-use super::foreseen::property;
 use super::{Resolver, subtree};
 use crate::opinion::is_within;
 use crate::planning::consult::ReferenceValues;
@@ -27,7 +26,7 @@ impl Resolver<'_, '_> {
     /// after a password has moved into the group, and would take an unknown one as a reason to replace its object.
     pub(super) fn planned_secret(&self, node: u32, reference: &Ref) -> Option<PlannedSecret> {
         let outputs = self.foreseen.get(&node)?.secret_outputs.as_ref()?;
-        let path = property(reference)?;
+        let path = reference.path.property()?;
         let [Segment::Key(first), Segment::Key(name), within @ ..] = path.segments() else { return None };
         let applies = **first == *OUTPUTS
             && self.values != ReferenceValues::Present
@@ -64,7 +63,7 @@ impl Resolver<'_, '_> {
     pub(super) fn partly_known(&self, reference: &Ref, depth_of_use: usize) -> Option<Planned> {
         let Referent::Node(node) = self.index.find(self.stack, &reference.to) else { return None };
         let opinion = self.foreseen.get(&node)?;
-        let path = property(reference)?;
+        let path = reference.path.property()?;
         let own_type = &self.resource.type_name;
         let applies = self.values == ReferenceValues::Planned
             && reference.json.is_none()

@@ -1,6 +1,5 @@
 //! Resolves references to a resource in which a value becomes secret, and recognises the values that only follow that.
 
-use super::foreseen::property;
 use super::{RefValue, Resolver, select_part, subtree};
 use crate::change::{Derivation, DerivationOperand};
 use crate::opinion::overlap;
@@ -14,7 +13,8 @@ impl Resolver<'_, '_> {
     /// Whether a reference names a declared value that an update leaves as it is, apart from its secrecy.
     pub(super) fn stays_through_marking(&self, node: u32, reference: &Ref) -> bool {
         let Some(marking) = self.marked.get(&node) else { return false };
-        let Some((path, (object, answered))) = property(reference).zip(self.index.object_of(node)) else {
+        let Some((path, (object, answered))) = reference.path.property().zip(self.index.object_of(node))
+        else {
             return false;
         };
         // A checksum stays if the content that it is computed from does.
@@ -45,7 +45,8 @@ impl Resolver<'_, '_> {
     ) -> Option<Digest> {
         let Referent::Node(node) = referent else { return None };
         let marked = &self.marked.get(&node)?.paths;
-        let path = property(reference).filter(|path| marked.iter().any(|secret| overlap(secret, path)))?;
+        let path =
+            reference.path.property().filter(|path| marked.iter().any(|secret| overlap(secret, path)))?;
         let key = self.index.request.key;
         let mut concealed = answered.clone();
         for secret in marked {
@@ -103,7 +104,7 @@ impl Resolver<'_, '_> {
     /// The known parts of a referenced secret: all of it if the source states it, or the public members of a collection.
     fn secret_value(&self, reference: &Ref, digest: Digest) -> Option<Stored> {
         let key = self.index.request.key;
-        let path = property(reference)?;
+        let path = reference.path.property()?;
         let there = match self.index.find(self.stack, &reference.to) {
             Referent::Node(node) => {
                 if let Some(Expr::Leaf(ExprLeaf::Secret(stated))) =

@@ -4,7 +4,6 @@
 //! text may be the secret itself: a forma can declare a whole string secret, and that leaves no trace in its parts. A
 //! template cannot, so the text of its `sub` is shown unless the property is secret.
 
-use super::foreseen::property;
 use super::{RefValue, Resolver, SecretSource};
 use crate::graph::narrow;
 use crate::opinion::Opinion;
@@ -91,7 +90,7 @@ impl Resolver<'_, '_> {
             if !repeats_inputs || reference.json.is_some() {
                 return None;
             }
-            let path = property(&reference)?;
+            let path = reference.path.property()?;
             match (step.after.as_ref()?.at(&path)?, node.resource.properties.at(&path)?) {
                 (Planned::Plain(value @ (Json::String(_) | Json::Number(_) | Json::Bool(_))), _) => {
                     return Some(value);

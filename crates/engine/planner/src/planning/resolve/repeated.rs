@@ -3,7 +3,6 @@
 //! A provider returns the values that it was given, unless it normalises them. So a resource that only
 //! copies such a value, even a name, need not follow its source, and must not be replaced with it.
 
-use super::foreseen::property;
 use super::{Resolver, descend};
 use crate::change::View;
 use crate::planning::consult::ReferenceValues;
@@ -25,7 +24,7 @@ impl Resolver<'_, '_> {
 
     /// Whether the referenced resource's old object has a value.
     fn was_returned(&self, node: u32, reference: &Ref, value: &Json) -> bool {
-        let old = self.index.object_of(node).zip(property(reference));
+        let old = self.index.object_of(node).zip(reference.path.property());
         let old = old.and_then(|((_, answered), path)| descend(View::of(answered), path.segments()));
         matches!(old, Some(View::Json(old)) if old == value)
     }
@@ -42,7 +41,7 @@ impl Resolver<'_, '_> {
     /// The referenced value as its resource's step sends it.
     fn declared_value(&self, node: u32, reference: &Ref) -> Option<Json> {
         let step = self.steps.get(self.planned_outcomes[node as usize]?.step.index())?;
-        let path = property(reference)?;
+        let path = reference.path.property()?;
         let value = step.after.as_ref()?.at(&path)?.into_plain()?;
         let is_known = if step.may_replace() {
             !(self.index.may_be_name(node, &path, &value) && self.must_follow(node))

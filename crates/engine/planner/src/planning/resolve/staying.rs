@@ -1,6 +1,5 @@
 //! Resolves a reference to a declared value that an update sends again, such as the name of a service that gains a port.
 
-use super::foreseen::property;
 use super::{Resolver, subtree};
 use crate::opinion::overlap;
 use crate::planning::draft::NativeIdEffect;
@@ -16,7 +15,7 @@ impl<'a> Resolver<'_, 'a> {
             return None;
         }
         let (object, live) = self.index.object_of(node)?;
-        let path = property(reference)?;
+        let path = reference.path.property()?;
         // An update sends the live value of an ignored path, which a plan must not depend on.
         if let Some(ignored) = &self.index.node(node).ignored
             && ignored.paths_in(&object.echo).iter().any(|other| overlap(other, &path))

@@ -1,6 +1,5 @@
 //! Resolves the references that a request watches, to the values that they will have after the plan has run.
 
-use super::foreseen::property;
 use super::{RefValue, Resolver, SecretSource, select, subtree};
 use crate::WatchedValue;
 use crate::opinion::{Opinion, overlap};
@@ -55,7 +54,7 @@ impl Resolver<'_, '_> {
 
     /// The referenced value as the declaration has it, if it is known, and neither secret nor ignored.
     fn sent_value(&self, node: u32, reference: &Ref) -> Option<Json> {
-        let path = property(reference)?;
+        let path = reference.path.property()?;
         self.index.node(node).resource.properties.at(&path)?;
         if let Some(ignored) = &self.index.node(node).ignored
             && let Some((object, _)) = self.index.object_of(node)
@@ -69,7 +68,7 @@ impl Resolver<'_, '_> {
 
     /// Whether the referenced value of the live object differs from the one that its last write returned.
     fn has_drifted(&self, node: u32, reference: &Ref) -> bool {
-        let Some(((object, live), path)) = self.index.object_of(node).zip(property(reference)) else {
+        let Some(((object, live), path)) = self.index.object_of(node).zip(reference.path.property()) else {
             return false;
         };
         let value_in = |state: &Stored| subtree(state, path.segments()).map(|value| value.comparable());
@@ -85,10 +84,12 @@ impl Resolver<'_, '_> {
         {
             return false;
         }
-        let before = self.index.object_of(node).zip(property(reference)).and_then(|((object, _), path)| {
-            let value_in = |state: &Stored| subtree(state, path.segments()).map(|value| value.comparable());
-            Some((value_in(&object.sent)?, value_in(&object.echo)))
-        });
+        let before =
+            self.index.object_of(node).zip(reference.path.property()).and_then(|((object, _), path)| {
+                let value_in =
+                    |state: &Stored| subtree(state, path.segments()).map(|value| value.comparable());
+                Some((value_in(&object.sent)?, value_in(&object.echo)))
+            });
         match (value, before) {
             (Json::Null | Json::Array(_) | Json::Object(_), _) => false,
             (_, Some((sent, returned))) => Some(sent) == returned,

@@ -13,7 +13,7 @@ use crate::planning::containment::replaced_in_group;
 use crate::planning::draft::NativeIdEffect;
 use crate::planning::links::for_each_ref;
 use crate::planning::request_index::{ReadResult, Referent};
-use crate::planning::resolve::{property, unavailable};
+use crate::planning::resolve::unavailable;
 use formwork_core_model::{
     Action, Condition, DeletionPolicy, DependentFate, Diagnostic, DiagnosticDetail, ErrorCode, Expr, Guard,
     Label, Object, Patch, Path, Planned, PlannedLeaf, Ref, ResourceKind, RowRef, Schema, Segment, Step,
@@ -163,7 +163,7 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
         if !step.may_replace() {
             return self.index.names_replaced_in_group(node, step, reference, is_from_group);
         }
-        let Some(path) = property(reference) else {
+        let Some(path) = reference.path.property() else {
             return step.recreates_lost()
                 || self.draft.planned_outcomes[node as usize].is_some_and(|outcome| outcome.keeps_id);
         };
