@@ -225,6 +225,22 @@ impl<L: Clone> Tree<L> {
         }
     }
 
+    /// The elements of an array; `None` if this is no array.
+    pub fn items(&self) -> Option<Vec<Self>> {
+        match self {
+            Self::Plain(Json::Array(items)) => Some(items.iter().cloned().map(Self::Plain).collect()),
+            Self::Array(items) => Some(items.clone()),
+            _ => None,
+        }
+    }
+
+    /// Turns each leaf into a subtree of another phase.
+    pub fn map_leaves<M>(&self, mut map: impl FnMut(&Path, &L) -> Tree<M>) -> Tree<M> {
+        let Ok(mapped) =
+            self.try_map::<M, std::convert::Infallible>(&mut |path, leaf| Ok(Some(map(path, leaf))));
+        mapped.unwrap_or_default()
+    }
+
     /// Turns each leaf into a subtree of another phase, or drops its member (an array element
     /// that is dropped leaves no gap). The first error ends the walk.
     pub fn try_map<M, E>(

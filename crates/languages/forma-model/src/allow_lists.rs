@@ -3,7 +3,6 @@
 //! A forma may not declare one, since a loop over nothing would grant all.
 
 use formwork_core_model::{Json, Leaf, Path, Tree};
-use std::convert::Infallible;
 
 /// The members of an agent's `knowledge_config` that choose its sources.
 const SOURCES: [&str; 4] = ["memory_ids", "memory_tags", "document_ids", "document_paths"];
@@ -16,8 +15,7 @@ pub fn empty_allow_lists<L: Leaf>(type_name: &str, properties: &Tree<L>) -> Vec<
         _ => return Vec::new(),
     };
     // A reference or a secret counts as some value.
-    let Ok(plain) = properties.try_map::<(), Infallible>(&mut |_, _| Ok(Some(Json::Bool(true).into())));
-    let plain = plain.and_then(Tree::into_plain).unwrap_or_default();
+    let plain = properties.map_leaves::<()>(|_, _| Json::Bool(true).into()).into_plain().unwrap_or_default();
     let is_empty = |list: &Json| list.as_array().is_some_and(Vec::is_empty);
     let rules = plain["step_rules"].as_array().map_or(0, Vec::len);
     lists.extend((0..rules).map(|index| Path::of(["step_rules"]).index(index).key("active_tool_ids")));

@@ -4,7 +4,7 @@
 //! The metadata holds nothing that the row does not already hold in the clear. The literal parts of a secret string
 //! count as secret.
 
-use crate::extract::{Observed, ObservedLeaf, ObservedPart, elements, from_declared, from_stored};
+use crate::extract::{Observed, ObservedLeaf, ObservedPart, from_declared, from_stored};
 use crate::{frames, references};
 use formwork_core_model::{
     Expr, ExprLeaf, Json, Lifecycle, Metadata, Part, Path, ProjectId, ReplaceOrder, ResourceDesired, Row,
@@ -192,7 +192,7 @@ fn restore(value: &mut Observed, steps: &[Step], form: &Form, project: &ProjectI
             restore(member, rest, form, project).then(|| Observed::object(members.into_iter().collect()))
         }),
         [Step::Element(index, scalars), rest @ ..] => {
-            let mut items = elements(value).unwrap_or_default();
+            let mut items = value.items().unwrap_or_default();
             // Try the recorded index first, and then every element.
             let is_restored = std::iter::once(*index).chain(0..items.len()).any(|at| {
                 items

@@ -132,14 +132,6 @@ fn has_other_keys(own: &Outputs, other: &Outputs) -> bool {
     own.keys().any(|key| !other.contains_key(key)) && other.keys().any(|key| !own.contains_key(key))
 }
 
-fn elements(value: &Expr) -> Option<Vec<Expr>> {
-    match value {
-        Expr::Array(items) => Some(items.clone()),
-        Expr::Plain(Json::Array(items)) => Some(items.iter().cloned().map(Expr::Plain).collect()),
-        _ => None,
-    }
-}
-
 /// A value in which the smallest parts that differ from `other` are secret.
 pub(crate) fn marked(value: &Expr, other: Option<&Expr>, path: &Path, refused: &mut Vec<Refusal>) -> Expr {
     if is_same(value, other) {
@@ -165,9 +157,9 @@ pub(crate) fn marked(value: &Expr, other: Option<&Expr>, path: &Path, refused: &
         };
         return Expr::object(members.into_iter().map(member).collect());
     }
-    if let Some(items) = elements(value) {
+    if let Some(items) = value.items() {
         // Arrays of different lengths are not compared, so every element counts as different.
-        let others = other.and_then(elements).filter(|others| others.len() == items.len());
+        let others = other.and_then(Expr::items).filter(|others| others.len() == items.len());
         let item = |(at, item): (usize, &Expr)| {
             marked(item, others.as_ref().and_then(|others| others.get(at)), &path.index(at), refused)
         };

@@ -276,11 +276,9 @@ pub(crate) fn with_whole_secrets(value: Expr) -> Expr {
         };
         formula.evaluate(&operands.iter().map(operand).collect::<Option<Vec<_>>>()?).ok()?
     };
-    let Ok(mapped) = value.try_map(&mut |_, leaf| {
-        let leaf = whole(leaf).map_or_else(|| leaf.clone(), |result| ExprLeaf::Secret(Secret::new(result)));
-        Ok::<_, std::convert::Infallible>(Some(Expr::Leaf(leaf)))
-    });
-    mapped.unwrap_or_default()
+    value.map_leaves(|_, leaf| {
+        Expr::Leaf(whole(leaf).map_or_else(|| leaf.clone(), |result| ExprLeaf::Secret(Secret::new(result))))
+    })
 }
 
 #[cfg(test)]

@@ -9,7 +9,6 @@ use formwork_core_model::{
 };
 use indexmap::IndexMap;
 use std::collections::BTreeMap;
-use std::convert::Infallible;
 
 /// A leaf type that stored leaves can be converted to.
 pub(crate) trait Lifted: Leaf {
@@ -31,9 +30,7 @@ impl Lifted for PlannedLeaf {
 
 /// Converts a stored value to the value type of another phase.
 pub(crate) fn lift<L: Lifted>(stored: &Stored) -> Tree<L> {
-    let lifted: Result<_, Infallible> = stored.try_map(&mut |_, leaf| Ok(Some(L::lift(leaf))));
-    let Ok(lifted) = lifted;
-    lifted.unwrap_or_default()
+    stored.map_leaves(|_, leaf| L::lift(leaf))
 }
 
 /// The rules for merging one value.
@@ -84,7 +81,7 @@ pub(crate) fn merge<L: Lifted>(
     {
         return merge_objects(base, &desired.into_iter().collect(), &declared.into_iter().collect(), rules);
     }
-    match (items(base), items(desired), items(declared)) {
+    match (base.items(), desired.items(), declared.items()) {
         (Some(base), Some(desired), Some(declared)) => merge_arrays(&base, &desired, &declared, rules),
         _ => declared.clone(),
     }
@@ -179,15 +176,6 @@ fn is_same_element(item: &Stored, wanted: &Planned, rules: MergeRules<'_>) -> bo
         None => compare(View::of(item), View::of(wanted), Secrets::Strict),
     };
     answer == Sameness::Same
-}
-
-/// The elements of an array, whether it is plain data or contains leaves.
-pub(super) fn items<L: Leaf>(tree: &Tree<L>) -> Option<Vec<Tree<L>>> {
-    match tree {
-        Tree::Plain(value) => Some(value.as_array()?.iter().cloned().map(Tree::Plain).collect()),
-        Tree::Array(items) => Some(items.clone()),
-        _ => None,
-    }
 }
 
 /// The value of one property.

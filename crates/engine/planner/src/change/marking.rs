@@ -12,7 +12,6 @@ use crate::moves::in_clear;
 use formwork_core_model::{
     InstanceKey, Object, Path, Planned, PlannedLeaf, Schema, Segment, Stored, StoredLeaf, digest_of,
 };
-use std::convert::Infallible;
 
 /// An object's sent properties in which each unchanged value is secret exactly if it is declared so.
 pub fn with_declared_secrecy(object: &Object, declared: &Planned, key: &InstanceKey) -> Stored {
@@ -46,19 +45,19 @@ fn with_secrecy(
     is_selected: &dyn Fn(&Path) -> bool,
 ) -> Stored {
     // The digest of a text with secret parts is made from those parts. The response has that of the whole text.
-    let Ok(sent) = object.sent.try_map::<_, Infallible>(&mut |path, leaf| {
+    let sent = object.sent.map_leaves(|path, leaf| {
         let returned = match (leaf.digest(), object.echo.at(path)) {
             (Some(_), Some(Stored::Leaf(StoredLeaf::Digest(returned)))) if is_selected(path) => returned,
-            _ => return Ok(Some(Stored::Leaf(leaf.clone()))),
+            _ => return Stored::Leaf(leaf.clone()),
         };
         let is_declared = match declared.at(path) {
             Some(Planned::Plain(value)) => digest_of(key, &value) == returned,
             Some(Planned::Leaf(PlannedLeaf::Secret(digest))) => digest == returned,
             _ => false,
         };
-        Ok(Some(Stored::Leaf(if is_declared { StoredLeaf::Digest(returned) } else { leaf.clone() })))
+        Stored::Leaf(if is_declared { StoredLeaf::Digest(returned) } else { leaf.clone() })
     });
-    converted(&sent.unwrap_or_default(), declared, key, &Path::root(), is_selected)
+    converted(&sent, declared, key, &Path::root(), is_selected)
 }
 
 /// The paths at which a declaration has a secret, and a value was sent in the clear.

@@ -9,7 +9,7 @@ use crate::secret_index::{is_in_list, keys_of, replace_stored, values_under};
 use crate::{DigestsByKeys, Import, ImportKey, Imports, PlanRequest, SecretIndex, secret_paths};
 use formwork_core_model::{
     Action, ContentHint, Diagnostics, Expr, ExprLeaf, InstanceKey, Json, Part, Path, Planned, PlannedLeaf,
-    Ref, RowRef, Step, Stored, StoredLeaf, digest_of,
+    Ref, RowRef, Step, Stored, StoredLeaf, digest_of, digests_in,
 };
 use formwork_secret::for_each_text;
 use std::collections::{BTreeMap, BTreeSet};
@@ -185,15 +185,11 @@ pub(super) fn concealed_arguments(
     previous: &Stored,
     planned: &Planned,
 ) -> Stored {
-    let mut earlier = Vec::new();
-    let Ok(opened) = previous.try_map::<_, std::convert::Infallible>(&mut |_, leaf| {
-        earlier.extend(leaf.digest());
-        Ok(match leaf {
-            StoredLeaf::Resolved { sent, .. } => Some(Stored::Plain(sent.clone())),
-            _ => leaf.digest().map(|digest| Stored::Leaf(StoredLeaf::Digest(digest))),
-        })
+    let earlier: Vec<_> = digests_in(previous).collect();
+    let mut previous = previous.map_leaves(|_, leaf| match leaf {
+        StoredLeaf::Resolved { sent, .. } => Stored::Plain(sent.clone()),
+        secret => secret.digest().map_or_default(|digest| Stored::Leaf(StoredLeaf::Digest(digest))),
     });
-    let mut previous = opened.unwrap_or_default();
     let mut places = Vec::new();
     planned.for_each_leaf(&mut |path, leaf| {
         let is_new_secret = match leaf {

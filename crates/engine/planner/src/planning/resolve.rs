@@ -558,19 +558,13 @@ pub(super) fn marked_once<'p>(declared: &Expr, previous: &'p Stored) -> Option<&
 
 /// A previous value that is reused.
 fn kept(value: &Stored) -> Planned {
-    match value {
-        Stored::Plain(value) | Stored::Leaf(StoredLeaf::Resolved { sent: value, .. }) => {
-            Planned::Plain(value.clone())
-        }
-        Stored::Leaf(StoredLeaf::Sealed { digest, .. }) => Planned::Leaf(PlannedLeaf::Secret(*digest)),
-        Stored::Leaf(StoredLeaf::Digest(digest) | StoredLeaf::Held { digest, .. }) => {
+    value.map_leaves(|_, leaf| match leaf {
+        StoredLeaf::Resolved { sent, .. } => Planned::Plain(sent.clone()),
+        StoredLeaf::Sealed { digest, .. } => Planned::Leaf(PlannedLeaf::Secret(*digest)),
+        StoredLeaf::Digest(digest) | StoredLeaf::Held { digest, .. } => {
             Planned::Leaf(PlannedLeaf::Kept(*digest))
         }
-        Stored::Array(items) => Planned::array(items.iter().map(kept).collect()),
-        Stored::Object(members) => {
-            Planned::object(members.iter().map(|(name, member)| (name.clone(), kept(member))).collect())
-        }
-    }
+    })
 }
 
 impl RefValue {

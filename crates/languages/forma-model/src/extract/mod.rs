@@ -20,7 +20,7 @@ pub use fields::Fields;
 pub use links::{
     DEPENDS_ON, Imports, LinkContext, Linkable, Linker, Origin, Outline, Unfollowed, frames, link_resources,
 };
-pub use observed::{Observed, ObservedLeaf, ObservedPart, elements, from_declared, from_stored};
+pub use observed::{Observed, ObservedLeaf, ObservedPart, from_declared, from_stored};
 pub use request::{
     ExtractRequest, Extracted, ExtractedFile, FoundPolicy, FoundResource, FoundStack, FoundTarget, ImportIds,
     Loss, PackageShapes, Report, SecretsAs, Split, UNMANAGED, deletions,

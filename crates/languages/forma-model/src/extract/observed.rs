@@ -1,7 +1,6 @@
 //! The values of existing resources: data, references, and the positions of secrets. They never contain a secret.
 
 use formwork_core_model::{Expr, ExprLeaf, Formula, Json, Leaf, Part, Ref, Stored, StoredLeaf, Tree};
-use std::convert::Infallible;
 use std::sync::Arc;
 
 /// A value of an existing resource.
@@ -52,20 +51,12 @@ pub enum ObservedPart {
 
 /// Converts a declared value, dropping the values of secrets.
 pub fn from_declared(value: &Expr) -> Observed {
-    mapped(value.try_map(&mut |_, leaf| Ok::<_, Infallible>(Some(declared_leaf(leaf)))))
+    value.map_leaves(|_, leaf| declared_leaf(leaf))
 }
 
 /// Converts a value stored in a row, dropping the values of secrets.
 pub fn from_stored(value: &Stored) -> Observed {
-    mapped(value.try_map(&mut |_, leaf| Ok::<_, Infallible>(Some(Observed::Leaf(stored_leaf(leaf))))))
-}
-
-/// Unwraps the result of a `try_map` that cannot fail.
-fn mapped(value: Result<Option<Observed>, Infallible>) -> Observed {
-    match value {
-        Ok(value) => value.unwrap_or_default(),
-        Err(never) => match never {},
-    }
+    value.map_leaves(|_, leaf| Observed::Leaf(stored_leaf(leaf)))
 }
 
 /// Converts a declared leaf. A template or formula with a secret part becomes one placeholder.
@@ -118,14 +109,5 @@ fn stored_leaf(leaf: &StoredLeaf) -> ObservedLeaf {
             ObservedLeaf::Reference { to: Ref::clone(reference), gave: None }
         }
         StoredLeaf::Sealed { .. } | StoredLeaf::Digest(_) => ObservedLeaf::Secret,
-    }
-}
-
-/// Returns the elements of an array, or `None` if the value is not an array.
-pub fn elements(value: &Observed) -> Option<Vec<Observed>> {
-    match value {
-        Observed::Plain(Json::Array(items)) => Some(items.iter().cloned().map(Observed::Plain).collect()),
-        Observed::Array(items) => Some(items.clone()),
-        _ => None,
     }
 }

@@ -14,7 +14,6 @@ use formwork_core_model::{
 };
 use formwork_rules::Wildcards;
 use std::borrow::Cow;
-use std::convert::Infallible;
 use std::sync::Arc;
 
 /// A provider's properties with only those members of co-owned collections that one of the `claims` has. A collection
@@ -95,15 +94,10 @@ pub(in crate::change) fn own_parts(
         return None;
     }
     // Convert the declaration to a stored value, so that it can claim members as `object.sent` does.
-    let Ok(declared) = declared().try_map::<_, Infallible>(&mut |_, leaf| {
-        Ok(Some(match leaf {
-            PlannedLeaf::Unknown { .. } => Stored::Plain(Json::Null),
-            PlannedLeaf::Secret(digest) | PlannedLeaf::Kept(digest) => {
-                Stored::Leaf(StoredLeaf::Digest(*digest))
-            }
-        }))
+    let declared = declared().map_leaves(|_, leaf| match leaf {
+        PlannedLeaf::Unknown { .. } => Stored::Plain(Json::Null),
+        PlannedLeaf::Secret(digest) | PlannedLeaf::Kept(digest) => Stored::Leaf(StoredLeaf::Digest(*digest)),
     });
-    let declared = declared.unwrap_or_default();
     let own =
         |properties: &Stored| without_foreign(schema, properties, &[&object.sent, &declared]).into_owned();
     Some((Object { echo: own(&object.echo), ..object.clone() }, observed.map(own)))

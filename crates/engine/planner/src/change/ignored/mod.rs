@@ -25,7 +25,6 @@ use formwork_core_model::{
     PlannedLeaf, Schema, Segment, Stored, StoredLeaf, Tree, TypeCapabilities, digest_of, same,
 };
 use pairs::Pair;
-use std::convert::Infallible;
 
 /// The paths of one resource whose changes are ignored. There is at least one.
 #[derive(Clone, Debug)]
@@ -101,13 +100,10 @@ impl IgnoredChanges {
 
     /// Declared properties with the ignored values that were last sent. Their secrets count as kept.
     pub fn planned_as_sent(&self, schema: &Schema, declared: &Planned, sent: &Stored) -> Planned {
-        let Ok(sent) = sent.try_map::<_, Infallible>(&mut |_, leaf| {
-            Ok(match leaf {
-                StoredLeaf::Resolved { sent, .. } => Some(Planned::Plain(sent.clone())),
-                secret => secret.digest().map(|digest| Planned::Leaf(PlannedLeaf::Kept(digest))),
-            })
+        let sent = sent.map_leaves(|_, leaf| match leaf {
+            StoredLeaf::Resolved { sent, .. } => Planned::Plain(sent.clone()),
+            secret => secret.digest().map_or_default(|digest| Planned::Leaf(PlannedLeaf::Kept(digest))),
         });
-        let sent = sent.unwrap_or_default();
         let selected = self.pairs(Some(schema), declared, &sent).into_iter();
         edited(
             declared,
@@ -118,14 +114,12 @@ impl IgnoredChanges {
     /// Like [`planned_as_sent`](Self::planned_as_sent), for the resolved properties of a step. An earlier
     /// reference becomes a plain value, since the declaration may refer to something else by then.
     pub fn stored_as_sent(&self, schema: &Schema, resolved: &Stored, sent: &Stored) -> Stored {
-        let Ok(sent) = sent.try_map::<_, Infallible>(&mut |_, leaf| {
-            Ok(Some(match leaf {
-                StoredLeaf::Resolved { sent, .. } => Stored::Plain(sent.clone()),
-                StoredLeaf::Held { digest, .. } => Stored::Leaf(StoredLeaf::Digest(*digest)),
-                StoredLeaf::Sealed { .. } | StoredLeaf::Digest(_) => Stored::Leaf(leaf.clone()),
-            }))
+        let sent = sent.map_leaves(|_, leaf| match leaf {
+            StoredLeaf::Resolved { sent, .. } => Stored::Plain(sent.clone()),
+            StoredLeaf::Held { digest, .. } => Stored::Leaf(StoredLeaf::Digest(*digest)),
+            StoredLeaf::Sealed { .. } | StoredLeaf::Digest(_) => Stored::Leaf(leaf.clone()),
         });
-        edited(resolved, self.differences(Some(schema), resolved, &sent.unwrap_or_default()))
+        edited(resolved, self.differences(Some(schema), resolved, &sent))
     }
 
     /// The ignored values that were sent in the clear and are declared as secrets, each as its digest at its path in `sent`.

@@ -1,6 +1,6 @@
 //! Keeps the defaults of a patch's classes from changing an object that exists.
 
-use crate::change::additive::{MergeRules, element_name, items, namesake, property_of};
+use crate::change::additive::{MergeRules, element_name, namesake, property_of};
 use crate::change::compare::entity_key;
 use crate::change::rule::{hint, is_private};
 use crate::change::view::View;
@@ -54,7 +54,7 @@ impl Defaults<'_> {
             }
             return Expr::object(result);
         }
-        let (Some(elements), Some(old)) = (items(&value), items(existing)) else { return value };
+        let (Some(elements), Some(old)) = (value.items(), existing.items()) else { return value };
         let old_names: Vec<_> = old.iter().map(|item| element_name(&item.masked())).collect();
         let new_names: Vec<_> = elements.iter().map(|item| element_name(&literals(item).masked())).collect();
         let mut result = Vec::new();

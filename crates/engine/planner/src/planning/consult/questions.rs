@@ -60,7 +60,7 @@ impl<'w, 'a> ProviderRound<'w, 'a> {
         let needs_dummy_value = object.is_some()
             && Draws::new(draft, &self.foreseen).are_awaited_by(case.node.stack, &properties.planned);
         let dummy_value =
-            if needs_dummy_value { self.with_dummy_values(draft, case, &properties, previous) } else { None };
+            needs_dummy_value.then(|| Box::new(self.with_dummy_values(draft, case, &properties, previous)));
         let dummy_value_secret_source = dummy_value
             .as_deref()
             .and_then(|value| self.forbidden_secret_source(case, &properties.planned, value));
@@ -94,19 +94,17 @@ impl<'w, 'a> ProviderRound<'w, 'a> {
         case: &DeclaredResource<'_, 'a>,
         asked: &QuestionValue,
         previous: Option<&'a Stored>,
-    ) -> Option<Box<QuestionValue>> {
+    ) -> QuestionValue {
         let (resolved, sources) =
             self.resolve_quietly(draft, case.index, previous, ReferenceValues::DummyValue);
         let resolved = resolved.to_planned();
         // The known parts stay as they are asked, since they may have been merged with the object's values.
-        let Ok(planned) = asked.planned.try_map::<_, std::convert::Infallible>(&mut |path, leaf| {
+        let planned = asked.planned.map_leaves(|path, leaf| {
             let dummy_value =
                 if matches!(leaf, PlannedLeaf::Unknown { .. }) { resolved.at(path) } else { None };
-            Ok(dummy_value.or_else(|| Some(Planned::Leaf(leaf.clone()))))
+            dummy_value.unwrap_or_else(|| Planned::Leaf(leaf.clone()))
         });
-        let properties =
-            QuestionValue { planned: planned?, secrets: sources.into_inner(), row: asked.row.clone() };
-        Some(Box::new(properties))
+        QuestionValue { planned, secrets: sources.into_inner(), row: asked.row.clone() }
     }
 
     /// The resource of another stack whose secret a caller who may only plan would get with some dummy values.

@@ -10,7 +10,6 @@ use formwork_core_model::{
     same,
 };
 use std::collections::BTreeSet;
-use std::convert::Infallible;
 
 impl PlanDraft<'_, '_> {
     /// Whether the planned properties of a target differ from the stored ones only by a new login.
@@ -21,15 +20,11 @@ impl PlanDraft<'_, '_> {
         planned: &Planned,
     ) -> bool {
         // A part of a secret is not known while planning, and counts as changed.
-        let Ok(marked) = planned.try_map::<_, Infallible>(&mut |_, leaf| {
-            let is_unknown = matches!(leaf, PlannedLeaf::Unknown { .. });
-            Ok(Some(if is_unknown {
-                Planned::Plain("\0unknown".into())
-            } else {
-                Planned::Leaf(leaf.clone())
-            }))
+        let marked = planned.map_leaves(|_, leaf| match leaf {
+            PlannedLeaf::Unknown { .. } => Planned::Plain("\0unknown".into()),
+            known => Planned::Leaf(known.clone()),
         });
-        let Some(after) = marked.as_ref().and_then(Planned::comparable) else { return false };
+        let Some(after) = marked.comparable() else { return false };
         let mut changed = Vec::new();
         add_differences(&Path::root(), &object.sent.comparable(), &after, &mut changed);
         let mut of_users = BTreeSet::new();

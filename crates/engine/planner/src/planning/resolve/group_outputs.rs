@@ -116,8 +116,7 @@ fn with_part(value: Option<Planned>, path: &[Segment], part: Planned) -> Planned
             Planned::object(members)
         }
         Segment::Index(index) => {
-            let mut items: Vec<_> =
-                (0..).map_while(|at| value.as_ref()?.child(&Segment::Index(at))).collect();
+            let mut items = value.and_then(|value| value.items()).unwrap_or_default();
             match items.get_mut(*index) {
                 Some(item) => *item = child,
                 None => items.push(child),

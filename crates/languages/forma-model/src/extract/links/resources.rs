@@ -8,7 +8,6 @@ use crate::extract::{ClassShape, FoundResource, Kind, Observed, ObservedLeaf, Pa
 use formwork_core_model::reserved::PUBLIC_TEXTS;
 use formwork_core_model::{Json, Path, PluginHints, ProjectId, Secret, Segment};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
-use std::convert::Infallible;
 
 /// The knowledge with which the resources of an extract are linked.
 #[derive(Clone, Copy, Debug)]
@@ -176,10 +175,8 @@ fn insert_leaves(properties: &mut Observed, mut leaves: BTreeMap<Path, ObservedL
     if leaves.is_empty() {
         return;
     }
-    let Ok(mapped) = properties.try_map::<ObservedLeaf, Infallible>(&mut |path, leaf| {
-        Ok(Some(Observed::Leaf(leaves.remove(path).unwrap_or_else(|| leaf.clone()))))
-    });
-    *properties = mapped.unwrap_or_default();
+    *properties = properties
+        .map_leaves(|path, leaf| Observed::Leaf(leaves.remove(path).unwrap_or_else(|| leaf.clone())));
     for (path, leaf) in leaves {
         properties.replace_plain(&path, |_| leaf);
     }
@@ -237,15 +234,12 @@ fn plugin_read(resource: &FoundResource, outline: &Outline<'_>) -> PluginRead {
 
 /// Properties as data. A reference has its value, and a secret the one at its path in `secrets`; any other leaf is null.
 fn literals(properties: &Observed, secrets: &Json) -> Json {
-    let Ok(plain) = properties.try_map::<ObservedLeaf, Infallible>(&mut |path, leaf| {
-        let value = match leaf {
-            ObservedLeaf::Reference { gave, .. } => gave.clone(),
-            ObservedLeaf::Secret => path.get(secrets).cloned(),
-            _ => None,
-        };
-        Ok(Some(Observed::Plain(value.unwrap_or_default())))
+    let plain = properties.map_leaves(|path, leaf| match leaf {
+        ObservedLeaf::Reference { gave, .. } => Observed::Plain(gave.clone().unwrap_or_default()),
+        ObservedLeaf::Secret => Observed::Plain(path.get(secrets).cloned().unwrap_or_default()),
+        _ => Observed::default(),
     });
-    plain.and_then(Observed::into_plain).unwrap_or_default()
+    plain.into_plain().unwrap_or_default()
 }
 
 /// The paths of the strings, numbers and booleans in the value that is at `at`.

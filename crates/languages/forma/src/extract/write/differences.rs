@@ -2,7 +2,7 @@
 //! existing resource that it was written from (`source`).
 
 use super::objects::is_null;
-use super::{Observed, ObservedLeaf, ObservedPart, UNMANAGED, elements, from_declared};
+use super::{Observed, ObservedLeaf, ObservedPart, UNMANAGED, from_declared};
 use crate::extract::{FieldHint, Fields};
 use formwork_core_model::{Expr, Json, Ref, RefPath, RefTarget, same};
 use formwork_forma_model::references::dotted;
@@ -82,7 +82,7 @@ impl Comparison<'_> {
                         found,
                     );
                 }
-                match (elements(source), elements(written)) {
+                match (source.items(), written.items()) {
                     (Some(source), Some(written)) if source.len() == written.len() => {
                         for (index, (source, written)) in source.iter().zip(&written).enumerate() {
                             self.compare(

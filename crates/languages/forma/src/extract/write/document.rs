@@ -2,9 +2,7 @@
 
 use super::labels::{Resource, labelled};
 use super::resources::{NOT_EXTRACTABLE, no_schema, omission_report, undeclarable_report};
-use super::{
-    ExtractRequest, FoundResource, Loss, Observed, ObservedLeaf, ObservedPart, Report, UNMANAGED, elements,
-};
+use super::{ExtractRequest, FoundResource, Loss, Observed, ObservedLeaf, ObservedPart, Report, UNMANAGED};
 use crate::extract::{Fields, ResourceDescriptor};
 use crate::{Forma, Named, Policy, Stack, Target, TypeSchema, wire};
 use formwork_core_model::{Expr, ExprLeaf, Json, Lifecycle, Part, Path, Ref, RefTarget, TypeName};
@@ -44,7 +42,7 @@ pub fn declarable(
 
 /// Removes from a value the fields that only the provider sets.
 fn settable(value: &Observed, field: &str, fields: &Fields) -> Observed {
-    if let Some(items) = elements(value) {
+    if let Some(items) = value.items() {
         return Observed::array(items.iter().map(|item| settable(item, field, fields)).collect());
     }
     if !fields.is_object(field) {

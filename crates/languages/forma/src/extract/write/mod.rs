@@ -39,7 +39,6 @@ pub use formwork_forma_model::extract::{
 pub use slots::link;
 
 use declare::DeclarationSet;
-use formwork_forma_model::extract::elements;
 
 /// Writes existing resources as a forma.
 ///

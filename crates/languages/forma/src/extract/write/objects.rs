@@ -1,6 +1,5 @@
 //! Writes the objects in an existing resource's values as Pkl: chooses the class of each, and the properties to set.
 
-use super::elements;
 use super::index::Class;
 use super::tree::{ClassName, Code, FORMAE, Member, MemberKind};
 use super::values::{
@@ -243,7 +242,7 @@ fn missing_note(member: &MemberShape, members: &Members) -> Option<Member> {
     let MemberShape { name, key, .. } = member;
     let version = format!("{key}_");
     let has_version = || members.iter().any(|(other, value)| other.starts_with(&version) && !is_null(value));
-    let ignored = value_of(members, Lifecycle::PROPERTY).and_then(elements).unwrap_or_default();
+    let ignored = value_of(members, Lifecycle::PROPERTY).and_then(Observed::items).unwrap_or_default();
     let note = if member.write_only && has_version() {
         format!("`{name}` is write-only, so no state has its value. Set it before you change this resource.")
     } else if ignored.iter().any(|path| path.as_plain().and_then(Json::as_str) == Some(key.as_str())) {
@@ -392,7 +391,7 @@ fn paired(value: &Observed, key: &str, held: &str) -> Result<Observed, Unwritabl
             |name: &str| members.iter().find(|(other, _)| **other == *name).map(|(_, value)| value.clone());
         Some((Arc::from(find(key)?.as_plain()?.as_str()?), find(held)?))
     };
-    let pairs: Option<Members> = elements(value).and_then(|items| items.iter().map(pair).collect());
+    let pairs: Option<Members> = value.items().and_then(|items| items.iter().map(pair).collect());
     let count = pairs.as_ref().map(Vec::len);
     let object: Option<indexmap::IndexMap<_, _>> = pairs.map(|pairs| pairs.into_iter().collect());
     // A mapping cannot hold duplicate keys.

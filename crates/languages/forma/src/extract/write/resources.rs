@@ -4,7 +4,7 @@ use super::index::Class;
 use super::objects::is_null;
 use super::tree::{Code, Member, MemberKind};
 use super::values::{Unwritable, ValueContext, ValueWriter, WriteFindings};
-use super::{FoundResource, Observed, Report, elements};
+use super::{FoundResource, Observed, Report};
 use crate::Safeguards;
 use formwork_core_model::reserved::UNDECLARABLE;
 use formwork_core_model::{Json, Lifecycle, NativeId, Ref, ReplaceOrder, Segment};
@@ -138,7 +138,7 @@ fn undeclarable(resource: &FoundResource) -> Vec<String> {
     let phrase = |part: &Observed| {
         part.as_plain().and_then(Json::as_str).unwrap_or("a part whose name is secret").to_owned()
     };
-    elements(&parts).unwrap_or_default().iter().map(phrase).collect()
+    parts.items().unwrap_or_default().iter().map(phrase).collect()
 }
 
 /// The comments above a resource's declaration.

@@ -1,7 +1,7 @@
 //! Finds the literal strings of an existing resource that its class would also accept as references.
 
 use super::index::{Class, Index};
-use super::{FoundResource, LinkContext, Observed, PackageShapes, elements};
+use super::{FoundResource, LinkContext, Observed, PackageShapes};
 use crate::extract::{Kind, TypeShape};
 use formwork_core_model::{Json, Path, Segment};
 use formwork_forma_model::extract::{Outline, link_resources};
@@ -59,7 +59,7 @@ impl Search<'_, '_> {
         let index = self.index;
         for alternative in &shape.alternatives {
             if let Some(element) = &alternative.element {
-                for (position, item) in elements(value).iter().flatten().enumerate() {
+                for (position, item) in value.items().iter().flatten().enumerate() {
                     self.child(Segment::Index(position), item, element);
                 }
                 for (key, member) in value.members().unwrap_or_default() {

@@ -1,6 +1,5 @@
 //! Converts the values of existing resources to Pkl expressions of the types that their schema expects.
 
-use super::elements;
 use super::index::{ANYTHING, Index};
 use super::references::Referents;
 use super::symbols::Symbols;
@@ -355,7 +354,7 @@ impl ValueWriter<'_, '_> {
 
     /// Writes an array as the kind of collection that fits `shape` best.
     fn array(&mut self, value: &Observed, shape: &TypeShape, at: ValueContext) -> WriteResult {
-        let items = elements(value).unwrap_or_default();
+        let items = value.items().unwrap_or_default();
         let holds = |alternative: &&Alternative| match alternative.kind {
             Kind::Listing | Kind::List | Kind::Any => true,
             // An empty `Dynamic` would be sent as an object.
