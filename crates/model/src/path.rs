@@ -48,6 +48,14 @@ impl Path {
         &self.0
     }
 
+    /// Its keys, without the array indices between them.
+    pub fn keys(&self) -> impl DoubleEndedIterator<Item = &str> {
+        self.segments().iter().filter_map(|segment| match segment {
+            Segment::Key(name) => Some(&**name),
+            Segment::Index(_) => None,
+        })
+    }
+
     /// Whether this is the path of the value itself.
     pub fn is_root(&self) -> bool {
         self.0.is_empty()

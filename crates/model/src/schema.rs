@@ -242,6 +242,20 @@ impl Schema {
         kind
     }
 
+    /// The hint of each key along a path, outermost first. It is empty for a property that the type lacks.
+    pub fn hints_along(&self, path: &Path) -> Vec<&FieldHint> {
+        let mut keys = path.keys();
+        let Some(property) = keys.next().and_then(|name| self.property(name)) else { return Vec::new() };
+        let mut hints = vec![&property.hint];
+        let Some(mut within) = property.within.as_deref() else { return hints };
+        for name in keys {
+            let key = within.key(name);
+            hints.push(&key.hint);
+            within = &key.within;
+        }
+        hints
+    }
+
     /// Whether any property or nested key gives its references this edge kind.
     pub fn has_edges(&self, kind: EdgeKind) -> bool {
         let is = |hint: &FieldHint| hint.edge_kind == kind;

@@ -31,10 +31,7 @@ enum SecrecyRule<'s> {
 impl<'s> SecrecyRule<'s> {
     /// The rule at a path. List indices do not affect it.
     fn at(schema: &'s Schema, path: &Path) -> Self {
-        path.segments().iter().fold(Self::Root(schema), |rule, segment| match segment {
-            Segment::Key(name) => rule.key(name),
-            Segment::Index(_) => rule,
-        })
+        path.keys().fold(Self::Root(schema), Self::key)
     }
 
     /// The rule for a member of a value that has this rule.

@@ -135,20 +135,10 @@ impl Annotations {
 
 /// Whether the value at `path` is in a secret or write-only property, or under a write-only key. The root counts too.
 fn is_private(schema: &Schema, path: &Path) -> bool {
-    let mut names = path.segments().iter().filter_map(|segment| match segment {
-        Segment::Key(name) => Some(&**name),
-        Segment::Index(_) => None,
-    });
-    let Some(name) = names.next() else { return true };
-    let Some(property) = schema.property(name) else { return false };
-    let mut within = property.within.as_deref();
-    // Each call descends one level in the nested hints.
-    let is_write_only = |name| {
-        let key = within.map(|hints| hints.key(name));
-        within = key.map(|key| &key.within);
-        key.is_some_and(|key| key.hint.write_only)
-    };
-    property.hint.opaque || property.hint.write_only || names.any(is_write_only)
+    let hints = schema.hints_along(path);
+    path.keys().next().is_none()
+        || hints.first().is_some_and(|hint| hint.opaque)
+        || hints.iter().any(|hint| hint.write_only)
 }
 
 /// Whether a part of a string is neither a secret nor a reference to one.

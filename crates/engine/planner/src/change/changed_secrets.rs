@@ -6,7 +6,6 @@
 //! A response has a digest in place of each secret.
 
 use super::ignored::IgnoredChanges;
-use super::rule::hint;
 use super::view::View;
 use formwork_core_model::{
     CHANGED_SECRETS, Json, Lifecycle, OMITTED_SECRETS, Object, PatchOp, Path, Planned, Schema, Segment,
@@ -163,20 +162,7 @@ enum Visibility {
 
 /// The most restrictive visibility among the hints of the keys along a path.
 fn visibility(schema: &Schema, path: &Path) -> Visibility {
-    let mut keys = path.segments().iter().filter_map(|segment| match segment {
-        Segment::Key(name) => Some(&**name),
-        Segment::Index(_) => None,
-    });
-    let name = keys.next().unwrap_or_default();
-    let mut hints = vec![hint(schema, name)];
-    if let Some(mut within) = schema.property(name).and_then(|property| property.within.as_deref()) {
-        for name in keys {
-            let key = within.key(name);
-            hints.push(&key.hint);
-            within = &key.within;
-        }
-    }
-    let each = hints.into_iter().map(|hint| match (hint.write_only, hint.opaque) {
+    let each = schema.hints_along(path).into_iter().map(|hint| match (hint.write_only, hint.opaque) {
         (true, _) => Visibility::WriteOnly,
         (false, true) => Visibility::Opaque,
         (false, false) => Visibility::Returned,

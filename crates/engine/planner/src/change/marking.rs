@@ -114,10 +114,7 @@ fn converted(
 
 /// Whether the value at a path is create-only, lies in such a value or contains one.
 pub fn is_create_only(schema: &Schema, path: &Path) -> bool {
-    let mut keys = path.segments().iter().filter_map(|segment| match segment {
-        Segment::Key(name) => Some(&**name),
-        Segment::Index(_) => None,
-    });
+    let mut keys = path.keys();
     let Some(property) = keys.next().and_then(|name| schema.property(name)) else { return false };
     let Some(mut hints) = Hints::of(property) else { return property.hint.create_only };
     for name in keys {

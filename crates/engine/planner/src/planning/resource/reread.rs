@@ -16,8 +16,8 @@ use crate::planning::request_index::{ReadResult, Referent};
 use crate::planning::resolve::unavailable;
 use formwork_core_model::{
     Action, Condition, DeletionPolicy, DependentFate, Diagnostic, DiagnosticDetail, ErrorCode, Expr, Guard,
-    Label, Object, Patch, Path, Planned, PlannedLeaf, Ref, ResourceKind, RowRef, Schema, Segment, Step,
-    StepId, stricter, with_value,
+    Label, Object, Patch, Path, Planned, PlannedLeaf, Ref, ResourceKind, RowRef, Segment, Step, StepId,
+    stricter, with_value,
 };
 
 /// The property in which the types of providers have the references that only order them.
@@ -132,7 +132,8 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
                     && self.keeps_name(node, reference, case.node.is_group())
                     && !self.has_stated_fate(case, node)
                 {
-                    let is_fixed = !case.node.is_group() && is_create_only(case.schema, path);
+                    let is_fixed = !case.node.is_group()
+                        && case.schema.hints_along(path).iter().any(|hint| hint.create_only);
                     namings.push(Naming { path: path.clone(), reference: reference.clone(), node, is_fixed });
                 }
             });
@@ -324,21 +325,4 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
             .at(declaration_place(self.index, resource));
         self.found.push(warning.hint(format!("if it lies inside `{named}`, pass `--replace {label}`")));
     }
-}
-
-/// Whether a schema makes a path, or a key that contains it, create-only.
-fn is_create_only(schema: &Schema, path: &Path) -> bool {
-    let mut keys = path.segments().iter().filter_map(|segment| match segment {
-        Segment::Key(name) => Some(&**name),
-        Segment::Index(_) => None,
-    });
-    let Some(property) = keys.next().and_then(|name| schema.property(name)) else { return false };
-    let mut is_fixed = property.hint.create_only;
-    let Some(mut within) = property.within.as_deref() else { return is_fixed };
-    for name in keys {
-        let key = within.key(name);
-        is_fixed |= key.hint.create_only;
-        within = &key.within;
-    }
-    is_fixed
 }

@@ -3,7 +3,7 @@
 
 use super::Linkable;
 use super::identifiers::{Evidence, evidence, is_distinct, of_read};
-use formwork_core_model::{Json, Path, Segment};
+use formwork_core_model::{Json, Path};
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, HashMap};
 
@@ -42,22 +42,14 @@ pub(super) struct ValueUse<'p> {
 }
 
 impl ValueUse<'_> {
-    /// The keys on the path to the value, without array indices.
-    pub(super) fn keys(&self) -> impl DoubleEndedIterator<Item = &str> {
-        self.path.segments().iter().filter_map(|segment| match segment {
-            Segment::Key(key) => Some(&**key),
-            Segment::Index(_) => None,
-        })
-    }
-
     /// The nearest key, without a plural ending: `subnet_id` for `subnet_ids[0]`.
     pub(super) fn key(&self) -> String {
-        self.keys().next_back().unwrap_or_default().trim_end_matches('s').to_ascii_lowercase()
+        self.path.keys().next_back().unwrap_or_default().trim_end_matches('s').to_ascii_lowercase()
     }
 
     /// Whether the value is a name that the author chose, which other objects often have too.
     fn is_own_name(&self) -> bool {
-        let mut keys = self.keys();
+        let mut keys = self.path.keys();
         matches!(
             (keys.next(), keys.next()),
             (Some("name" | "description"), None) | (Some("tags" | "labels"), _)

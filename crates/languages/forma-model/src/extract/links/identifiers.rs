@@ -44,7 +44,7 @@ pub(super) fn evidence(
 ) -> Option<Evidence> {
     let user = &objects[place.user?];
     let owner = &objects[candidate.object];
-    let keys: Vec<String> = place.keys().map(folded).collect();
+    let keys: Vec<String> = place.path.keys().map(folded).collect();
     let key = keys.last()?;
     // A provider's declaration has no id of its own, so a generated one is another object's wherever it stands.
     let is_foreign = user.is_declared_by_provider() && candidate.is_generated;
