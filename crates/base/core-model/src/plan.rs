@@ -450,6 +450,13 @@ pub struct PatchOp {
     pub place: Option<SourceRange>,
 }
 
+impl PatchOp {
+    /// A change that is neither drift nor immutable, and has no place in the source.
+    pub fn new(path: Path, before: Option<Stored>, after: Option<Planned>) -> Self {
+        Self { path, before, after, drift: false, immutable: false, place: None }
+    }
+}
+
 /// The action of a rollback after a step succeeded. It runs only after a failure under
 /// [`OnFailure::RollBack`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

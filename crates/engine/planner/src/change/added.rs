@@ -22,14 +22,7 @@ pub(crate) fn removing(decision: ChangeDecision, observed: &Stored, removed: &[P
         ChangeDecision::Replace { .. } | ChangeDecision::Undetermined { .. } => return decision,
     };
     for (path, value) in added_values(observed).into_iter().filter(|(path, _)| removed.contains(path)) {
-        patch.push(PatchOp {
-            path,
-            before: Some(value),
-            after: None,
-            drift: true,
-            immutable: false,
-            place: None,
-        });
+        patch.push(PatchOp { drift: true, ..PatchOp::new(path, Some(value), None) });
     }
     ChangeDecision::Update { patch }
 }

@@ -8,8 +8,8 @@
 use super::ignored::IgnoredChanges;
 use super::view::View;
 use formwork_core_model::{
-    CHANGED_SECRETS, Json, Lifecycle, OMITTED_SECRETS, Object, PatchOp, Path, Planned, Schema, Segment,
-    Stored, StoredLeaf, mask, omits_secret, omitted_secrets,
+    CHANGED_SECRETS, Json, Lifecycle, OMITTED_SECRETS, Object, PatchOp, Path, Schema, Segment, Stored,
+    StoredLeaf, mask, omits_secret, omitted_secrets,
 };
 use std::collections::BTreeMap;
 
@@ -32,12 +32,8 @@ pub fn changed_secrets(schema: &Schema, object: &Object, observed: &Stored) -> V
     add_returned(schema, &without_ignored(Some(object.echo.clone())), observed, &object.sent, &mut changes);
 
     let change = |(path, exists): (Path, bool)| PatchOp {
-        path,
-        before: Some(Stored::Plain(mask())),
-        after: exists.then(|| Planned::Plain(mask())),
         drift: true,
-        immutable: false,
-        place: None,
+        ..PatchOp::new(path, Some(mask().into()), exists.then(|| mask().into()))
     };
     changes.into_iter().map(change).collect()
 }

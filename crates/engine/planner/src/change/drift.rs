@@ -3,7 +3,7 @@
 use super::additive::{lift, property_of};
 use super::compare_hinted::Hints;
 use super::ignored::co_owned::own_parts;
-use super::omitted::appearances;
+use super::omitted::appeared;
 use super::rule::{CompareRules, has_drifted, hint, is_private};
 use super::view::View;
 use formwork_core_model::reserved::{BASELINE, REPLACED, TARGET_ADDRESS};
@@ -48,7 +48,7 @@ pub fn drift(
             && !is_private(hint)
             && has_drifted(rules, object, observed, *place, name)
     };
-    let change = |(_, name): (usize, &str)| PatchOp {
+    let change = |name: &str| PatchOp {
         path: Path::of([name]),
         before: property_of(&object.echo, name),
         after: property_of(observed, name).map(|value| lift(&value)),
@@ -56,10 +56,11 @@ pub fn drift(
         immutable: hint(schema, name).create_only,
         place: None,
     };
-    let mut changes: Vec<PatchOp> = names.into_iter().enumerate().filter(drifted).map(change).collect();
+    let mut changes: Vec<PatchOp> =
+        names.into_iter().enumerate().filter(drifted).map(|(_, name)| change(name)).collect();
     // A value in a property that was recorded as unset is drift too.
     if declared_only.is_some() {
-        changes.extend(appearances(schema, object, observed));
+        changes.extend(appeared(schema, object, observed).map(|name| change(name)));
     }
     changes
 }

@@ -116,6 +116,26 @@ pub enum ChangeDecision {
     },
 }
 
+impl ChangeDecision {
+    /// Its changes; `None` if it calls no provider.
+    pub(crate) fn patch(&self) -> Option<&[PatchOp]> {
+        match self {
+            Self::NoOp | Self::Record => None,
+            Self::Update { patch } | Self::Replace { patch, .. } | Self::Undetermined { patch, .. } => {
+                Some(patch)
+            }
+        }
+    }
+
+    /// Its changes; empty if it calls no provider.
+    pub(crate) fn into_patch(self) -> Vec<PatchOp> {
+        match self {
+            Self::NoOp | Self::Record => Vec::new(),
+            Self::Update { patch } | Self::Replace { patch, .. } | Self::Undetermined { patch, .. } => patch,
+        }
+    }
+}
+
 /// Decides whether an object needs an update, a replacement or nothing.
 ///
 /// Without an object, the result is an update that adds every declared property.

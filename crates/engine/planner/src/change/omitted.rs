@@ -6,13 +6,13 @@
 //! A *forma* is a Pkl file that declares resources, and *reconcile* is the mode of apply that removes whatever it does
 //! not declare.
 
-use super::additive::{lift, property_of};
+use super::additive::property_of;
 use super::declared::is_empty;
 use super::ignored::items;
 use super::rule::is_private;
 use super::view::View;
 use formwork_core_model::{
-    FieldHint, NestedHints, NestedKey, Object, PatchOp, Path, PinnedType, Schema, Segment, Stored, StoredLeaf,
+    FieldHint, NestedHints, NestedKey, Object, Path, PinnedType, Schema, Segment, Stored, StoredLeaf,
 };
 use std::sync::Arc;
 
@@ -91,19 +91,6 @@ fn selected_elements(value: &Stored, selects: impl Fn(Option<&str>, &Stored) -> 
 pub fn shared_elements(schema: &Schema, object: &Object, name: &str) -> Option<Stored> {
     let within = schema.property(name)?.within.as_deref();
     property_of(&object.echo, name).filter(|_| has_value(&object.echo, name, within))
-}
-
-/// The values that have [`appeared`], as drift.
-pub(super) fn appearances(schema: &Schema, object: &Object, observed: &Stored) -> Vec<PatchOp> {
-    let change = |name: &Arc<str>| PatchOp {
-        path: Path::root().key(Arc::clone(name)),
-        before: property_of(&object.echo, name),
-        after: property_of(observed, name).map(|value| lift(&value)),
-        drift: true,
-        immutable: false,
-        place: None,
-    };
-    appeared(schema, object, observed).map(change).collect()
 }
 
 /// The properties that an update may remove: those that were `sent`, with the properties and nested keys that have

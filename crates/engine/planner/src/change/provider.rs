@@ -42,12 +42,9 @@ pub(crate) fn decide(
         // The root path overlaps every change, but a computed output never causes a replacement.
         let forces = |path: &Path| overlap(path, &change.path) && !(path.is_root() && is_output);
         PatchOp {
-            path: change.path.clone(),
-            before,
-            after,
             drift: drifted.iter().any(|path| path.contains(&change.path)),
             immutable: opinion.replace_paths.iter().any(forces),
-            place: None,
+            ..PatchOp::new(change.path.clone(), before, after)
         }
     };
     let patch: Vec<PatchOp> = opinion.changes.iter().map(operation).collect();
@@ -78,14 +75,7 @@ pub(crate) fn created(key: &InstanceKey, opinion: &Opinion) -> Vec<PatchOp> {
             ))),
             (false, false) => change.after.clone().map(Planned::Plain),
         };
-        PatchOp {
-            path: change.path.clone(),
-            before: None,
-            after,
-            drift: false,
-            immutable: false,
-            place: None,
-        }
+        PatchOp::new(change.path.clone(), None, after)
     };
     let outputs = Path::of([OUTPUTS]);
     opinion.changes.iter().filter(|change| !outputs.contains(&change.path)).map(operation).collect()

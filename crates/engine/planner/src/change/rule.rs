@@ -500,12 +500,8 @@ fn declared_in(hints: Hints<'_>, sent: Option<View<'_, StoredLeaf>>) -> Declared
 /// The decision if there is no object: every declared property is new.
 pub(crate) fn all_new(desired: &Planned, schema: &Schema) -> ChangeDecision {
     let operation = |(name, member): &(Cow<'_, str>, Member<'_>)| PatchOp {
-        path: Path::of([&**name]),
-        before: None,
-        after: Some(member.to_planned()),
-        drift: false,
         immutable: hint(schema, name).create_only,
-        place: None,
+        ..PatchOp::new(Path::of([&**name]), None, Some(member.to_planned()))
     };
     ChangeDecision::Update {
         patch: DeclaredProperties::from_properties(desired).0.iter().map(operation).collect(),

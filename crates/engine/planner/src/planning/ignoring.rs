@@ -86,12 +86,7 @@ impl<'a> DeclaredResource<'_, 'a> {
             certainty: Certainty::Certain,
             adopts: self.adopts,
         };
-        let (ChangeDecision::Update { patch: all }
-        | ChangeDecision::Replace { patch: all, .. }
-        | ChangeDecision::Undetermined { patch: all, .. }) = decide(&existing, &change.properties)
-        else {
-            return Vec::new();
-        };
+        let all = decide(&existing, &change.properties).into_patch();
         // Add only the properties that the patch lacks. They are neither drift nor a reason for the replacement.
         let is_new = |change: &PatchOp| {
             patch.iter().all(|known| known.path.segments().first() != change.path.segments().first())

@@ -95,7 +95,7 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
             let after = planned.at(&path);
             let both = before.as_ref().zip(after.as_ref().and_then(Planned::comparable));
             if !both.is_some_and(|(before, after)| same(&before.comparable(), &after)) {
-                patch.push(PatchOp { path, before, after, drift: false, immutable: false, place: None });
+                patch.push(PatchOp::new(path, before, after));
             }
         }
         self.draft.locate(case.resource(), &mut patch);

@@ -48,12 +48,7 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
         properties: &DeclaredProperties<'_>,
         decision: ChangeDecision,
     ) -> ChangeDecision {
-        let (ChangeDecision::Update { patch }
-        | ChangeDecision::Replace { patch, .. }
-        | ChangeDecision::Undetermined { patch, .. }) = &decision
-        else {
-            return decision;
-        };
+        let Some(patch) = decision.patch() else { return decision };
         let object = existing.object;
         let declared = case.as_sent(properties, object).as_ref().unwrap_or(properties).to_planned();
         // A provider that keeps the secrets itself has to be sent them.

@@ -63,12 +63,7 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
             certainty: case.certainty(),
             adopts: case.adopts,
         };
-        let patch = match decide(&existing, &properties) {
-            ChangeDecision::NoOp | ChangeDecision::Record => Vec::new(),
-            ChangeDecision::Update { patch }
-            | ChangeDecision::Replace { patch, .. }
-            | ChangeDecision::Undetermined { patch, .. } => patch,
-        };
+        let patch = decide(&existing, &properties).into_patch();
         if is_requested(&case.resource().handling) && collides_with_retained(case, object, &patch) {
             self.reject_name_of_retained(case);
         }
@@ -90,12 +85,7 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
         change: PendingChange<'a>,
         decision: ChangeDecision,
     ) {
-        let mut patch = match decision {
-            ChangeDecision::NoOp | ChangeDecision::Record => Vec::new(),
-            ChangeDecision::Update { patch }
-            | ChangeDecision::Replace { patch, .. }
-            | ChangeDecision::Undetermined { patch, .. } => patch,
-        };
+        let mut patch = decision.into_patch();
         let fixed = &case.resource().handling.fixed;
         for operation in &mut patch {
             operation.immutable = fixed.iter().any(|path| operation.path.contains(path));
