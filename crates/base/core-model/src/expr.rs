@@ -45,6 +45,15 @@ impl ExprLeaf {
         }
     }
 
+    /// Whether it is or contains a literal secret. A reference to a secret does not count.
+    pub fn states_secret(&self) -> bool {
+        match self {
+            Self::Secret(_) => true,
+            Self::Once(inner) => inner.leaves().any(Self::states_secret),
+            _ => self.parts().iter().any(|part| matches!(part, Part::Secret(_))),
+        }
+    }
+
     /// The value of a template or a formula; `None` for any other leaf, if it needs a secret or an operand that
     /// `resolve` does not know, or if it fails.
     pub fn computed(&self, resolve: &dyn Fn(&Ref) -> Operand) -> Option<Json> {

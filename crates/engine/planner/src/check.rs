@@ -3,7 +3,7 @@
 //! The steps of a stack run in waves: deletes wait for all creates and updates.
 
 use formwork_core_model::{
-    Action, BaseRow, BoundRef, Condition, DeletionPolicy, Guard, Inputs, OnFailure, Plan, PlannedStack,
+    Action, BaseRow, Condition, DeletionPolicy, Guard, InputLeaf, Inputs, OnFailure, Plan, PlannedStack,
     RowRef, StackId, Step, StepId, Undo,
 };
 use rustc_hash::{FxHashMap, FxHashSet};
@@ -318,14 +318,11 @@ impl<'p> Checker<'p> {
     /// Whether every row that the inputs refer to is available: it has an earlier step, or it is an existing
     /// row whose current object the plan does not touch.
     fn is_bound(&self, inputs: &Inputs) -> bool {
-        let mut bound = true;
-        let mut check_ref = |reference: &BoundRef| {
-            bound &= self.visited_rows.contains(&reference.row)
+        inputs.leaves().flat_map(InputLeaf::references).all(|reference| {
+            self.visited_rows.contains(&reference.row)
                 || matches!(&reference.row, RowRef::Existing(id) if !self.existing.contains(id))
-                || self.is_only_cleaned(&reference.row);
-        };
-        inputs.for_each_leaf(&mut |_, leaf| leaf.for_each_ref(&mut check_ref));
-        bound
+                || self.is_only_cleaned(&reference.row)
+        })
     }
 
     /// Whether a row has steps, and all of them delete objects that were deposed earlier.

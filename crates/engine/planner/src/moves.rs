@@ -5,7 +5,7 @@
 use crate::PlanRequest;
 use formwork_core_model::{
     Diagnostic, Json, Label, Operand, Path, Ref, RefPath, Row, RowId, Segment, StackId, StackKey, Stored,
-    TargetName, TypeName, Visibility, omits_secret,
+    TargetName, TypeName, Visibility, digests_in, omits_secret,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -119,7 +119,6 @@ fn part_in_clear(stored: &Stored, segments: &[Segment]) -> Option<Operand> {
 
 /// A stored value, unless it is or contains a secret.
 pub(crate) fn in_clear(value: Stored) -> Option<Json> {
-    let mut is_clear = true;
-    value.for_each_leaf(&mut |_, leaf| is_clear &= leaf.digest().is_none());
+    let is_clear = digests_in(&value).next().is_none();
     is_clear.then_some(value).map(|value| value.comparable())
 }

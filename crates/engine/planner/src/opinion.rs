@@ -174,11 +174,7 @@ impl QuestionValue {
             let source = self.secrets.iter().find(|(digest, _)| digest == wanted);
             source.is_some_and(|(_, pieces)| !pieces.iter().any(|piece| matches!(piece, Piece::Lent(_))))
         };
-        let mut are_stated = true;
-        self.planned.for_each_leaf(&mut |_, leaf| {
-            are_stated &= matches!(leaf, PlannedLeaf::Secret(digest) if is_stated(digest));
-        });
-        are_stated
+        self.planned.leaves().all(|leaf| matches!(leaf, PlannedLeaf::Secret(digest) if is_stated(digest)))
     }
 }
 

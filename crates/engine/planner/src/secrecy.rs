@@ -10,6 +10,7 @@
 
 use formwork_core_model::{
     Digest, InstanceKey, Json, NestedHints, Path, Schema, Segment, Stored, Tree, TypeRules, digest_of,
+    digests_in,
 };
 use std::cell::OnceCell;
 
@@ -230,11 +231,8 @@ impl<'s> Secrecy<'s> {
     /// The digests of the stored secrets in the property that contains `path`. Positions are ignored, because a set may
     /// be declared in another order.
     fn stored_digests(&self, path: &Path) -> Vec<Digest> {
-        let mut digests = Vec::new();
-        if let Some(stored) = self.stored.and_then(|(stored, _)| stored.at(&property_of(path))) {
-            stored.for_each_leaf(&mut |_, leaf| digests.extend(leaf.digest()));
-        }
-        digests
+        let stored = self.stored.and_then(|(stored, _)| stored.at(&property_of(path)));
+        stored.iter().flat_map(digests_in).collect()
     }
 }
 

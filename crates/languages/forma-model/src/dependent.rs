@@ -190,13 +190,9 @@ pub(crate) fn marked(value: &Expr, other: Option<&Expr>, path: &Path, refused: &
 
 /// A template or a formula whose differing texts are secret; `None` if its references differ.
 fn marked_composite(leaf: &ExprLeaf, other: Option<&ExprLeaf>) -> Option<ExprLeaf> {
-    let references = |parts: &[Part]| -> Vec<_> {
-        let reference = |part: &Part| if let Part::Ref(to) = part { Some(to.clone()) } else { None };
-        parts.iter().filter_map(reference).collect()
-    };
     let (ExprLeaf::Template(parts) | ExprLeaf::Formula(_, parts)) = leaf else { return None };
-    if let Some(ExprLeaf::Template(others) | ExprLeaf::Formula(_, others)) = other
-        && references(others) != references(parts)
+    if let Some(other @ (ExprLeaf::Template(_) | ExprLeaf::Formula(..))) = other
+        && other.references() != leaf.references()
     {
         return None;
     }

@@ -5,8 +5,8 @@ use crate::forma::{Forma, Resource, Target};
 use formwork_core_model::group::is_group;
 use formwork_core_model::{
     Catalog, DeletionPolicy, Desired, Expr, ExprLeaf, GainedSafeguard, Json, Lifecycle, Matching, Mode,
-    OnFailure, Ownership, Part, Path, PlanOverrides, ProjectId, ResourceDesired, Secret, StackDesired,
-    StackId, StackKey, TARGET_STACK, TARGET_TYPE, sha256_hex, target_stack,
+    OnFailure, Ownership, Path, PlanOverrides, ProjectId, ResourceDesired, Secret, StackDesired, StackId,
+    StackKey, TARGET_STACK, TARGET_TYPE, sha256_hex, target_stack,
 };
 use indexmap::IndexMap;
 use std::collections::BTreeMap;
@@ -182,15 +182,16 @@ fn resource_desired(resource: &Resource, catalog: &dyn Catalog) -> ResourceDesir
 /// The `dependsOn` of a group (a resource that holds many objects) also defers its reads, so a plain reference does not
 /// remove an entry there.
 fn without_implied(mut lifecycle: Lifecycle, properties: &Expr, is_group: bool) -> Lifecycle {
-    properties.for_each_leaf(&mut |_, leaf| match leaf {
-        ExprLeaf::Ref(reference) if !is_group => lifecycle.depends_on.retain(|on| *on != reference.to),
-        ExprLeaf::Template(parts) | ExprLeaf::Formula(_, parts) => {
-            lifecycle.depends_on.retain(|on| {
-                !parts.iter().any(|part| matches!(part, Part::Ref(reference) if reference.to == *on))
-            });
+    for leaf in properties.leaves() {
+        let implies = match leaf {
+            ExprLeaf::Ref(_) => !is_group,
+            ExprLeaf::Once(_) => false,
+            _ => true,
+        };
+        if implies {
+            lifecycle.depends_on.retain(|on| leaf.references().iter().all(|reference| reference.to != *on));
         }
-        ExprLeaf::Ref(_) | ExprLeaf::Once(_) | ExprLeaf::Secret(_) | ExprLeaf::KeepPrevious => {}
-    });
+    }
     lifecycle
 }
 

@@ -7,8 +7,8 @@ use crate::conceal::{blank, blank_secret_defaults, blank_source};
 use crate::extract::{ConfigSchema, FieldHint, Schema, TerraformInstance};
 use crate::{Safeguards, SourceInputs};
 use formwork_core_model::{
-    Children, Diagnostic, ErrorCode, Expr, ExprLeaf, Json, Label, NativeId, Path, ReplaceOrder, SourceFile,
-    SourceMap, SourceRange, Span, TargetName, TypeName,
+    Children, Diagnostic, ErrorCode, Expr, Json, Label, NativeId, Path, ReplaceOrder, SourceFile, SourceMap,
+    SourceRange, Span, TargetName, TypeName,
 };
 use indexmap::IndexMap;
 use std::borrow::Cow;
@@ -245,7 +245,7 @@ impl Forma {
         let outputs = self.all_outputs().map(|output| (Cow::Borrowed(output.value), output.path));
         for (value, base) in configs.chain(properties).chain(outputs) {
             value.for_each_leaf(&mut |path, leaf| {
-                if holds_secret(leaf) {
+                if leaf.states_secret() {
                     spans.extend(self.source_map.node(&base.join(path)).map(|node| node.span));
                 }
             });
@@ -267,22 +267,6 @@ impl Forma {
             SourceFile::new(file.name.clone(), text)
         });
         SourceMap { files: files.collect(), root: self.source_map.root.clone() }
-    }
-}
-
-/// Whether a leaf is or contains a literal secret. A reference to a secret does not count.
-fn holds_secret(leaf: &ExprLeaf) -> bool {
-    match leaf {
-        ExprLeaf::Secret(_) => true,
-        ExprLeaf::Once(inner) => {
-            let mut found = false;
-            inner.for_each_leaf(&mut |_, leaf| found |= holds_secret(leaf));
-            found
-        }
-        ExprLeaf::Template(parts) | ExprLeaf::Formula(_, parts) => {
-            parts.iter().any(|part| matches!(part, formwork_core_model::Part::Secret(_)))
-        }
-        ExprLeaf::Ref(_) | ExprLeaf::KeepPrevious => false,
     }
 }
 

@@ -194,12 +194,8 @@ fn add_copying_keys(value: &Expr, keys: &[String], secrets: &Redactor, found: &m
 /// Whether the masked form of a forma hides a leaf.
 fn is_secret(leaf: &ExprLeaf) -> bool {
     match leaf {
-        ExprLeaf::Secret(_) => true,
-        ExprLeaf::Template(parts) | ExprLeaf::Formula(_, parts) => {
-            parts.iter().any(|part| matches!(part, Part::Secret(_)))
-        }
         ExprLeaf::Once(inner) => matches!(&**inner, Expr::Leaf(leaf) if is_secret(leaf)),
-        ExprLeaf::Ref(_) | ExprLeaf::KeepPrevious => false,
+        _ => leaf.states_secret(),
     }
 }
 

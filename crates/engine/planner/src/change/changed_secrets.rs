@@ -140,9 +140,7 @@ fn lies_in_secret(value: &Stored, path: &Path) -> bool {
 
 /// Whether `wanted` occurs anywhere in the value.
 fn has_digest(value: Option<Stored>, wanted: &StoredLeaf) -> bool {
-    let mut found = false;
-    value.unwrap_or_default().for_each_leaf(&mut |_, leaf| found |= leaf == wanted);
-    found
+    value.unwrap_or_default().leaves().any(|leaf| leaf == wanted)
 }
 
 /// The schema's statement on whether a read returns a value.

@@ -6,7 +6,7 @@ use super::IgnoredChanges;
 use super::additive::property_of;
 use super::omitted::has_value;
 use super::rule::is_private;
-use formwork_core_model::{Json, Object, Path, Schema, Step, Stored};
+use formwork_core_model::{Json, Object, Path, Schema, Step, Stored, digests_in};
 use std::sync::Arc;
 
 /// The properties that were sent and that a response lacks, apart from those that are empty or that reads may leave out.
@@ -17,15 +17,9 @@ pub fn missing_properties(schema: &Schema, sent: &Stored, response: &Stored) -> 
             && has_value(sent, name, within)
             && !is_private(&property.hint)
             && !within.is_some_and(|within| within.has(&is_private))
-            && property_of(sent, name).is_some_and(|value| !has_secret(&value))
+            && property_of(sent, name).is_some_and(|value| digests_in(&value).next().is_none())
     });
     missing.map(|(name, _)| Arc::clone(name)).collect()
-}
-
-fn has_secret(value: &Stored) -> bool {
-    let mut found = false;
-    value.for_each_leaf(&mut |_, leaf| found |= leaf.digest().is_some());
-    found
 }
 
 /// The message for the [dropped](Object::dropped) properties that a step declares and does not ignore, if there are any.

@@ -56,7 +56,7 @@ pub use untouched::keep_baseline;
 
 pub(crate) use additive::{Lifted, MergeRules, lift, merge};
 pub(crate) use patches::as_configured;
-pub(crate) use properties::{DeclaredProperties, Member};
+pub(crate) use properties::{DeclaredProperties, Member, awaited_by};
 pub(crate) use rule::{
     ExistingObject, decide, hint, is_always_sent, is_private, merge_base, merged_into_existing,
 };

@@ -5,6 +5,11 @@ use formwork_core_model::{Json, Planned, PlannedLeaf, Ref, same};
 use indexmap::IndexMap;
 use std::borrow::Cow;
 
+/// The references whose values a planned value waits for, in order.
+pub(crate) fn awaited_by(value: &Planned) -> impl Iterator<Item = &Ref> {
+    value.leaves().flat_map(|leaf| if let PlannedLeaf::Unknown { from, .. } = leaf { &from[..] } else { &[] })
+}
+
 /// One declared property.
 #[derive(Clone, Debug)]
 pub(crate) enum Member<'a> {
@@ -41,15 +46,11 @@ impl Member<'_> {
     /// Appends the unresolved references in this value to `into`, without duplicates.
     pub(crate) fn collect_waits(&self, into: &mut Vec<Ref>) {
         let Self::Planned(value) = self else { return };
-        value.for_each_leaf(&mut |_, leaf| {
-            if let PlannedLeaf::Unknown { from, .. } = leaf {
-                for reference in from {
-                    if !into.contains(reference) {
-                        into.push(reference.clone());
-                    }
-                }
+        for reference in awaited_by(value) {
+            if !into.contains(reference) {
+                into.push(reference.clone());
             }
-        });
+        }
     }
 }
 

@@ -3,7 +3,7 @@
 use super::case::DeclaredResource;
 use super::draft::PlanDraft;
 use super::request_index::{Referent, RequestIndex};
-use crate::change::{hint, is_always_sent};
+use crate::change::{awaited_by, hint, is_always_sent};
 use formwork_core_model::generator::GENERATION;
 use formwork_core_model::group::{OUTPUTS, RESOURCES, UNSAVED};
 use formwork_core_model::{
@@ -133,18 +133,5 @@ impl PlanDraft<'_, '_> {
 
 /// The references that the new value of a change waits for.
 pub(crate) fn unknown_refs(operation: &PatchOp) -> Vec<&Ref> {
-    let mut found = Vec::new();
-    if let Some(after) = &operation.after {
-        collect_unknown(after, &mut found);
-    }
-    found
-}
-
-fn collect_unknown<'v>(value: &'v Planned, found: &mut Vec<&'v Ref>) {
-    match value {
-        Planned::Leaf(PlannedLeaf::Unknown { from, .. }) => found.extend(from),
-        Planned::Plain(_) | Planned::Leaf(_) => {}
-        Planned::Array(items) => items.iter().for_each(|item| collect_unknown(item, found)),
-        Planned::Object(members) => members.values().for_each(|member| collect_unknown(member, found)),
-    }
+    operation.after.iter().flat_map(awaited_by).collect()
 }

@@ -2,6 +2,7 @@
 
 use super::draft::PlanDraft;
 use super::request_index::Referent;
+use crate::change::awaited_by;
 use crate::opinion::Opinion;
 use formwork_core_model::generator::{draws_again, is_generator};
 use formwork_core_model::{Action, Planned, PlannedLeaf, Ref, Visibility};
@@ -21,13 +22,7 @@ impl<'d, 'a> Draws<'d, 'a> {
 
     /// Whether a part of a value in a stack waits for a draw.
     pub(super) fn are_awaited_by(&self, stack: usize, value: &Planned) -> bool {
-        let mut awaits = false;
-        value.for_each_leaf(&mut |_, leaf| {
-            if let PlannedLeaf::Unknown { from, .. } = leaf {
-                awaits = awaits || from.iter().any(|reference| self.reach(stack, reference));
-            }
-        });
-        awaits
+        awaited_by(value).any(|reference| self.reach(stack, reference))
     }
 
     /// Whether a reference in a stack names a generator that draws, or a value that another resource passes on from there.

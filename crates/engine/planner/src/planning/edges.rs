@@ -3,7 +3,6 @@
 //! An edge is a reference from one resource to another. With a runtime dependency, the resource also waits for the
 //! children of the other. With `attachesTo`, the other is deleted first.
 
-use super::links::for_each_ref;
 use super::request_index::{Referent, RequestIndex};
 use crate::graph::narrow;
 use formwork_core_model::{
@@ -44,11 +43,11 @@ impl<'w, 'a> Children<'w, 'a> {
         let mut used = Vec::new();
         user.resource.properties.for_each_leaf(&mut |path, leaf| {
             if schema.edge_kind(path) == EdgeKind::RuntimeDependency {
-                for_each_ref(&Expr::Leaf(leaf.clone()), &mut |reference| {
+                for reference in leaf.references() {
                     if let Referent::Node(to) = index.find(user.stack, &reference.to) {
                         used.extend(self.declared_in(to).filter(|child| *child != node));
                     }
-                });
+                }
             }
         });
         used
@@ -205,13 +204,12 @@ pub(super) fn rows_bound_to(index: &RequestIndex<'_>, row: usize) -> FxHashSet<u
 /// Whether a value that was sent is the id of an object of a row, or was taken from that row.
 fn names(value: &Stored, row: &Row) -> bool {
     let sent = value.comparable();
-    let mut found = row.objects().any(|(_, id)| sent == id.as_str());
-    value.for_each_leaf(&mut |_, leaf| {
-        if let StoredLeaf::Resolved { reference, .. } = leaf
-            && let RefTarget::Resource { label, type_name, .. } = &reference.to
-        {
-            found |= *label == row.label && type_name.as_ref().is_none_or(|name| *name == row.type_name);
-        }
-    });
-    found
+    let is_taken = |leaf: &StoredLeaf| matches!(leaf, StoredLeaf::Resolved { reference, .. } if names_row(&reference.to, row));
+    row.objects().any(|(_, id)| sent == id.as_str()) || value.leaves().any(is_taken)
+}
+
+/// Whether a reference has the label and the type of a row, whatever stack it names.
+pub(super) fn names_row(target: &RefTarget, row: &Row) -> bool {
+    let RefTarget::Resource { type_name, label, .. } = target else { return false };
+    *label == row.label && type_name.as_ref().is_none_or(|name| *name == row.type_name)
 }

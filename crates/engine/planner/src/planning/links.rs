@@ -6,7 +6,7 @@ use crate::graph::{
     Csr, MAX_SUGGESTIONS, dependency_cycle, kahn, narrow, self_reference, shortest_cycle, unknown_reference,
 };
 use formwork_core_model::{
-    Desired, Diagnostic, DiagnosticDetail, Diagnostics, ErrorCode, Expr, ExprLeaf, Part, Path, Ref, RefTarget,
+    Desired, Diagnostic, DiagnosticDetail, Diagnostics, ErrorCode, Expr, Path, Ref, RefTarget, references_in,
 };
 
 /// The dependencies of each declared resource.
@@ -19,31 +19,11 @@ pub(crate) struct Links {
     pub(crate) order: Vec<u32>,
 }
 
-/// Visits every reference in a declared value, depth first, in order.
-pub(crate) fn for_each_ref<'a>(expr: &'a Expr, visit: &mut impl FnMut(&'a Ref)) {
-    match expr {
-        Expr::Plain(_) | Expr::Leaf(ExprLeaf::Secret(_) | ExprLeaf::KeepPrevious) => {}
-        Expr::Array(items) => items.iter().for_each(|item| for_each_ref(item, visit)),
-        Expr::Object(members) => members.values().for_each(|member| for_each_ref(member, visit)),
-        Expr::Leaf(ExprLeaf::Ref(reference)) => visit(reference),
-        Expr::Leaf(ExprLeaf::Template(parts) | ExprLeaf::Formula(_, parts)) => {
-            for part in parts {
-                if let Part::Ref(reference) = part {
-                    visit(reference);
-                }
-            }
-        }
-        Expr::Leaf(ExprLeaf::Once(value)) => for_each_ref(value, visit),
-    }
-}
-
 /// The path of the first reference in a declared value that `wanted` is true of.
 fn path_of_ref(expr: &Expr, wanted: &dyn Fn(&Ref) -> bool) -> Option<Path> {
     let mut path = None;
     expr.for_each_leaf(&mut |at, leaf| {
-        let mut here = false;
-        for_each_ref(&Expr::Leaf(leaf.clone()), &mut |reference| here |= wanted(reference));
-        if here && path.is_none() {
+        if path.is_none() && leaf.references().into_iter().any(wanted) {
             path = Some(at.clone());
         }
     });
@@ -115,12 +95,12 @@ impl Linker<'_, '_> {
     fn link_dependencies(&mut self, from: u32) {
         let index = self.index;
         let node = index.node(from);
-        for_each_ref(&node.resource.properties, &mut |reference| {
+        for reference in references_in(&node.resource.properties) {
             let found = index.find(node.stack, &reference.to);
             if !self.link(from, found) {
                 self.report_reference(from, reference, found);
             }
-        });
+        }
         if let Some(target) = &node.resource.target {
             let found = index.find_target(node.stack, target);
             if !self.link(from, found) {

@@ -8,8 +8,8 @@ use crate::moves::in_clear;
 use crate::secret_index::{is_in_list, keys_of, replace_stored, values_under};
 use crate::{DigestsByKeys, Import, ImportKey, Imports, PlanRequest, SecretIndex, secret_paths};
 use formwork_core_model::{
-    Action, ContentHint, Diagnostics, Expr, ExprLeaf, InstanceKey, Json, Part, Path, Planned, PlannedLeaf,
-    Ref, RowRef, Step, Stored, StoredLeaf, digest_of, digests_in,
+    Action, ContentHint, Diagnostics, Expr, ExprLeaf, InstanceKey, Json, Path, Planned, PlannedLeaf, Ref,
+    RowRef, Step, Stored, StoredLeaf, digest_of, digests_in,
 };
 use formwork_secret::for_each_text;
 use std::collections::{BTreeMap, BTreeSet};
@@ -77,21 +77,7 @@ pub(super) fn concealed_imports(request: &PlanRequest<'_>) -> Option<Imports> {
 /// Whether a declared leaf is or contains a secret, or refers to one.
 fn is_secret(index: &RequestIndex<'_>, stack: usize, leaf: &ExprLeaf) -> bool {
     let leads = |reference: &Ref| index.leads_to_secret(stack, std::slice::from_ref(reference));
-    match leaf {
-        ExprLeaf::Secret(_) => true,
-        ExprLeaf::KeepPrevious => false,
-        ExprLeaf::Ref(reference) => leads(reference),
-        ExprLeaf::Template(parts) | ExprLeaf::Formula(_, parts) => parts.iter().any(|part| match part {
-            Part::Text(_) => false,
-            Part::Secret(_) => true,
-            Part::Ref(reference) => leads(reference),
-        }),
-        ExprLeaf::Once(inner) => {
-            let mut found = false;
-            inner.for_each_leaf(&mut |_, leaf| found |= is_secret(index, stack, leaf));
-            found
-        }
-    }
+    leaf.states_secret() || leaf.references().into_iter().any(leads)
 }
 
 /// Conceals the old values of the properties that the steps make secret.

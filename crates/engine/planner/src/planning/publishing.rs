@@ -4,12 +4,12 @@
 //!
 //! A service that takes the value from a store waits for that store already, so the opposite wait is dropped.
 
-use super::links::{Links, for_each_ref};
+use super::links::Links;
 use super::request_index::{Referent, RequestIndex};
 use super::tiers::{Wait, with_waits};
 use crate::graph::narrow;
 use formwork_core_model::generator::is_generator;
-use formwork_core_model::{Action, BaseRow, Expr, Path, RowRef, Step, Visibility, same};
+use formwork_core_model::{Action, BaseRow, Path, RowRef, Step, Visibility, same};
 use rustc_hash::{FxHashMap, FxHashSet};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -117,13 +117,13 @@ impl<'w, 'a> Origins<'w, 'a> {
             if !is_wanted(path) {
                 return;
             }
-            for_each_ref(&Expr::Leaf(leaf.clone()), &mut |reference| {
+            for reference in leaf.references() {
                 let referent = self.index.find(node.stack, &reference.to);
                 // Only its read shows which values of a data source are secret.
                 if reference.visibility == Visibility::Opaque || self.is_data_source(referent) {
                     found.extend(self.generators(referent));
                 }
-            });
+            }
         });
         found
     }

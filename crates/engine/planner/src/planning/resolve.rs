@@ -59,12 +59,7 @@ impl SecretSource {
 
 /// Whether only the digest of a value, or of a part of it, is kept.
 fn is_hidden(value: &Stored) -> bool {
-    match value {
-        Stored::Plain(_) => false,
-        Stored::Leaf(leaf) => matches!(leaf, StoredLeaf::Digest(_) | StoredLeaf::Held { .. }),
-        Stored::Array(items) => items.iter().any(is_hidden),
-        Stored::Object(members) => members.values().any(is_hidden),
-    }
+    value.leaves().any(|leaf| matches!(leaf, StoredLeaf::Digest(_) | StoredLeaf::Held { .. }))
 }
 
 /// The value of a reference at plan time.

@@ -3,7 +3,7 @@
 use super::case::DeclaredResource;
 use super::request_index::{Referent, RequestIndex};
 use crate::secrecy::Secrecy;
-use formwork_core_model::{ExprLeaf, Part, Path, Ref, Segment, Stored, Tree, Visibility};
+use formwork_core_model::{ExprLeaf, Path, Ref, Segment, Stored, Tree, Visibility};
 use std::collections::BTreeSet;
 
 impl RequestIndex<'_> {
@@ -61,28 +61,13 @@ impl RequestIndex<'_> {
             // Secret by its declaration. References in the declaration are followed in turn.
             let mut is_kept = node.is_none();
             if let Some(node) = node {
-                let mut leaves = leaves_in(&node.resource.properties, &sources);
-                while let Some(leaf) = leaves.pop() {
-                    match leaf {
-                        ExprLeaf::Secret(_) => is_secret = true,
-                        ExprLeaf::KeepPrevious => is_kept = true,
-                        ExprLeaf::Ref(next) => pending.push((node.stack, next)),
-                        ExprLeaf::Once(inner) => {
-                            is_kept = true;
-                            leaves.extend(leaves_at(inner, &[]));
-                        }
-                        ExprLeaf::Template(parts) | ExprLeaf::Formula(_, parts) => {
-                            for part in parts {
-                                match part {
-                                    Part::Text(_) => {}
-                                    Part::Secret(_) => is_secret = true,
-                                    Part::Ref(next) => pending.push((node.stack, next)),
-                                }
-                            }
-                        }
-                    }
+                for leaf in leaves_in(&node.resource.properties, &sources) {
+                    is_secret |= leaf.states_secret();
+                    is_kept |= matches!(leaf, ExprLeaf::KeepPrevious | ExprLeaf::Once(_));
+                    pending.extend(leaf.references().into_iter().map(|next| (node.stack, next)));
                 }
             }
+
             // A value that is kept from an earlier apply is secret if it was stored as one.
             let kept =
                 if is_kept { object.map(|(object, _)| leaves_in(&object.sent, &sources)) } else { None };
@@ -102,11 +87,7 @@ fn leaves_in<'t, L>(tree: &'t Tree<L>, paths: &[Path]) -> Vec<&'t L> {
 /// The leaves below a path, or the one that encloses it.
 fn leaves_at<'t, L>(tree: &'t Tree<L>, path: &[Segment]) -> Vec<&'t L> {
     let (child, rest) = match (tree, path) {
-        (Tree::Leaf(leaf), _) => return vec![leaf],
-        (Tree::Array(items), []) => return items.iter().flat_map(|item| leaves_at(item, &[])).collect(),
-        (Tree::Object(members), []) => {
-            return members.values().flat_map(|member| leaves_at(member, &[])).collect();
-        }
+        (Tree::Leaf(_), _) | (_, []) => return tree.leaves().collect(),
         (Tree::Array(items), [first, rest @ ..]) => (first.position().and_then(|at| items.get(at)), rest),
         (Tree::Object(members), [Segment::Key(key), rest @ ..]) => (members.get(key), rest),
         _ => return Vec::new(),

@@ -3,13 +3,12 @@
 //! A caller names some, and [`with_dependents`] adds all that must be left out with them. The caller then takes their
 //! declarations, rows or observations out of the request, so that nothing is read, authorised or asked for them.
 
-use super::links::for_each_ref;
 use super::matching::UncheckedMove;
 use super::request_index::{Referent, RequestIndex};
 use crate::PlanRequest;
 use formwork_core_model::{
-    Action, BoundRef, Diagnostic, Diagnostics, Json, Label, Observation, Plan, RefTarget, Row, RowId, RowRef,
-    StackId, TARGET_TYPE, TypeName, is_target_stack, same, target_stack,
+    Action, BoundRef, Diagnostic, Diagnostics, InputLeaf, Json, Label, Observation, Plan, RefTarget, Row,
+    RowId, RowRef, StackId, TARGET_TYPE, TypeName, is_target_stack, references_in, same, target_stack,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -214,10 +213,9 @@ impl<'a> RequestIndex<'a> {
     fn dependents(&self) -> BTreeMap<ResourceKey, Vec<ResourceKey>> {
         let mut dependents: BTreeMap<ResourceKey, Vec<ResourceKey>> = BTreeMap::new();
         for (at, node) in self.nodes.iter().enumerate() {
-            let mut used: Vec<ResourceKey> = Vec::new();
-            for_each_ref(&node.resource.properties, &mut |reference| {
-                used.extend(self.key_named(node.stack, &reference.to));
-            });
+            let referred = references_in(&node.resource.properties);
+            let mut used: Vec<_> =
+                referred.filter_map(|reference| self.key_named(node.stack, &reference.to)).collect();
             used.extend(node.resource.dependencies().filter_map(|(on, _)| self.key_named(node.stack, &on)));
             used.extend(node.resource.target.as_ref().map(|name| self.key_of_target(name.as_str())));
             for key in used {
@@ -314,9 +312,9 @@ impl<'a> RequestIndex<'a> {
             if matches!(step.action, Action::Create | Action::Update | Action::Replace | Action::Read)
                 && let Some(inputs) = &step.inputs
             {
-                inputs.for_each_leaf(&mut |_, leaf| {
-                    leaf.for_each_ref(&mut |bound| needed.extend(self.stale_row(bound)));
-                });
+                needed.extend(
+                    inputs.leaves().flat_map(InputLeaf::references).filter_map(|bound| self.stale_row(bound)),
+                );
             }
         }
         needed

@@ -1,12 +1,12 @@
 //! The stacks of a plan, with their outputs and metadata.
 
 use super::inputs::{Binder, Slots};
-use super::links::{explain_undeclared, for_each_ref, missing_in_stack, several, target_text};
+use super::links::{explain_undeclared, missing_in_stack, several, target_text};
 use super::request_index::{Referent, RequestIndex};
 use super::resolve::{SecretSource, is_never_reported};
 use crate::graph::unknown_reference;
 use formwork_core_model::{
-    Diagnostic, Diagnostics, ErrorCode, Expr, Inputs, Path, PlannedStack, Ref, Visibility,
+    Diagnostic, Diagnostics, ErrorCode, Expr, Inputs, Path, PlannedStack, Ref, Visibility, references_in,
 };
 use indexmap::IndexMap;
 
@@ -67,7 +67,7 @@ pub(super) fn report_outputs(index: &RequestIndex<'_>, found: &mut Diagnostics) 
         let outputs = stack.outputs.iter().map(|(name, expr)| (Path::of(["outputs", name]), expr));
         let metadata = stack.metadata.iter().map(|expr| (Path::of(["metadata"]), expr));
         for (path, expr) in outputs.chain(metadata) {
-            for_each_ref(expr, &mut |reference| {
+            for reference in references_in(expr) {
                 let to = target_text(&reference.to);
                 match index.find(at, &reference.to) {
                     Referent::Node(_) | Referent::Row(_) if is_withheld(index, at, reference) => {
@@ -92,7 +92,7 @@ pub(super) fn report_outputs(index: &RequestIndex<'_>, found: &mut Diagnostics) 
                         found.push(explain_undeclared(error, &to, index.request.desired, at));
                     }
                 }
-            });
+            }
         }
     }
 }

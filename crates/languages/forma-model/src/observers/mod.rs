@@ -2,7 +2,7 @@
 //! as it is, and a later plan renders it again. No I/O.
 
 use crate::{Awaited, Forma, LookupKind, Part, Resource, Waiting, WaitingChart};
-use formwork_core_model::{Diagnostic, Expr, ExprLeaf, Json, Part as TextPart, Path, RefTarget};
+use formwork_core_model::{Diagnostic, Expr, Json, Path, RefTarget, references_in};
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
@@ -296,22 +296,6 @@ impl Forma {
     }
 }
 
-/// Adds the things that a value refers to.
-fn add_referred(value: &Expr, found: &mut Vec<RefTarget>) {
-    value.for_each_leaf(&mut |_, leaf| match leaf {
-        ExprLeaf::Ref(reference) => found.push(reference.to.clone()),
-        ExprLeaf::Template(parts) | ExprLeaf::Formula(_, parts) => {
-            for part in parts {
-                if let TextPart::Ref(reference) = part {
-                    found.push(reference.to.clone());
-                }
-            }
-        }
-        ExprLeaf::Once(inner) => add_referred(inner, found),
-        ExprLeaf::Secret(_) | ExprLeaf::KeepPrevious => {}
-    });
-}
-
 /// For each resource of a forma, the positions of those that directly depend on it.
 struct Dependents(Vec<Vec<usize>>);
 
@@ -324,7 +308,7 @@ impl Dependents {
             let mut needed = resource.lifecycle.depends_on.clone();
             let target = forma.targets.iter().find(|target| target.label == resource.target);
             for value in std::iter::once(&resource.properties).chain(target.map(|target| &target.config)) {
-                add_referred(value, &mut needed);
+                needed.extend(references_in(value).map(|reference| reference.to.clone()));
             }
             for on in needed {
                 let RefTarget::Resource { stack: Some(stack), type_name: Some(type_name), label } = on else {

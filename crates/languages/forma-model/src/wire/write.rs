@@ -243,7 +243,7 @@ fn value(expr: &Expr, secrets: Secrets) -> Json {
 fn leaf(leaf: &ExprLeaf, strategy: &str, secrets: Secrets) -> Json {
     match leaf {
         ExprLeaf::Ref(reference) => references::envelope(reference),
-        ExprLeaf::Template(parts) if secrets == Secrets::Masked && has_plaintext(parts) => {
+        ExprLeaf::Secret(_) | ExprLeaf::Template(_) if secrets == Secrets::Masked && leaf.states_secret() => {
             wrapped_value(&MASK.into(), "Opaque", strategy)
         }
         ExprLeaf::Template(parts) => {
@@ -253,7 +253,7 @@ fn leaf(leaf: &ExprLeaf, strategy: &str, secrets: Secrets) -> Json {
         }
         // An opaque reference makes a document secret as a whole.
         ExprLeaf::Formula(_, operands)
-            if secrets == Secrets::Masked && (has_plaintext(operands) || has_opaque_reference(operands)) =>
+            if secrets == Secrets::Masked && (leaf.states_secret() || has_opaque_reference(operands)) =>
         {
             wrapped_value(&MASK.into(), "Opaque", strategy)
         }
@@ -262,7 +262,7 @@ fn leaf(leaf: &ExprLeaf, strategy: &str, secrets: Secrets) -> Json {
             // The reader makes every reference of an opaque string secret. A formula's keep their own visibility.
             json!({ "$embed": true, "$template": write(formula, operands), "$opaque": false })
         }
-        ExprLeaf::Secret(_) if secrets == Secrets::Masked => wrapped_value(&MASK.into(), "Opaque", strategy),
+
         ExprLeaf::Secret(secret) => wrapped_value(secret.expose(), "Opaque", strategy),
         ExprLeaf::KeepPrevious => {
             json!({ "$value": "", "$visibility": "Opaque", "$strategy": strategy, "$hashed": true })
@@ -274,11 +274,6 @@ fn leaf(leaf: &ExprLeaf, strategy: &str, secrets: Secrets) -> Json {
             other => value(other, secrets),
         },
     }
-}
-
-/// Whether one of the parts is a literal secret.
-fn has_plaintext(parts: &[Part]) -> bool {
-    parts.iter().any(|part| matches!(part, Part::Secret(_)))
 }
 
 /// Whether one of the parts refers to a secret.

@@ -4,9 +4,7 @@
 use super::Checks;
 use crate::change::{DeclaredProperties, Member};
 use crate::planning::case::DeclaredResource;
-use formwork_core_model::{
-    Diagnostic, ErrorCode, ExprLeaf, Part, Path, Planned, PlannedLeaf, Ref, Segment, Visibility,
-};
+use formwork_core_model::{Diagnostic, ErrorCode, Path, Planned, PlannedLeaf, Ref, Segment, Visibility};
 
 impl<'a> Checks<'_, 'a> {
     /// Rejects a secret in a property from which the provider derives the object's id.
@@ -50,13 +48,10 @@ impl<'a> Checks<'_, 'a> {
             return;
         }
         resource.properties.for_each_leaf(&mut |path, leaf| {
-            let (ExprLeaf::Template(parts) | ExprLeaf::Formula(_, parts)) = leaf else { return };
+            if leaf.parts().is_empty() { return; }
             // The target's type has rejected the references that are marked as secret.
-            let unmarked = |part: &Part| match part {
-                Part::Ref(reference) if reference.visibility == Visibility::Clear => Some(reference.clone()),
-                _ => None,
-            };
-            let references: Vec<Ref> = parts.iter().filter_map(unmarked).collect();
+            let mut references: Vec<Ref> = leaf.references().into_iter().cloned().collect();
+references.retain(|reference| reference.visibility == Visibility::Clear);
             let full = resource.properties_path.join(path);
             if declared_at(properties, path).is_some_and(|value| value.as_plain().is_none())
                 && self.index.leads_to_secret(case.node.stack, &references)
@@ -72,16 +67,12 @@ impl<'a> Checks<'_, 'a> {
 
     /// Whether a value contains a secret or is derived from one.
     fn is_secret(&self, case: &DeclaredResource<'_, 'a>, value: &Planned) -> bool {
-        let mut found = false;
-        value.for_each_leaf(&mut |_, leaf| {
-            found |= match leaf {
-                PlannedLeaf::Secret(_) | PlannedLeaf::Kept(_) => true,
-                PlannedLeaf::Unknown { from, secret } => {
-                    *secret || self.index.leads_to_secret(case.node.stack, from)
-                }
-            };
-        });
-        found
+        value.leaves().any(|leaf| match leaf {
+            PlannedLeaf::Secret(_) | PlannedLeaf::Kept(_) => true,
+            PlannedLeaf::Unknown { from, secret } => {
+                *secret || self.index.leads_to_secret(case.node.stack, from)
+            }
+        })
     }
 }
 

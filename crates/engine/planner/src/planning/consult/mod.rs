@@ -9,13 +9,12 @@ mod questions;
 use super::case::DeclaredResource;
 use super::draft::PlanDraft;
 use super::draws::Draws;
-use super::links::for_each_ref;
 use super::request_index::{Referent, RequestIndex};
 use crate::change::{ChangeDecision, DeclaredProperties, ExistingObject, merged_into_existing, provider};
 use crate::opinion::{Opinion, Opinions, Question, QuestionTarget};
 use formwork_core_model::{
     Certainty, ExprLeaf, Ownership, PatchOp, Path, Planned, Segment, Stored, StoredLeaf, omitted_secrets,
-    same,
+    references_in, same,
 };
 use rustc_hash::{FxHashMap, FxHashSet};
 use std::sync::Arc;
@@ -372,12 +371,12 @@ impl<'w, 'a> ProviderRound<'w, 'a> {
             let outputs = stacks.flat_map(|(at, stack)| stack.outputs.values().map(move |expr| (at, expr)));
             let mut referred = FxHashSet::default();
             for (stack, expr) in resources.chain(outputs) {
-                for_each_ref(expr, &mut |reference| {
+                for reference in references_in(expr) {
                     let name = reference.path.top_level_name();
                     if let (Referent::Node(node), Some(name)) = (index.find(stack, &reference.to), name) {
                         referred.insert((node, Arc::clone(name)));
                     }
-                });
+                }
             }
             referred
         });

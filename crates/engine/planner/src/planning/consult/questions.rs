@@ -1,7 +1,7 @@
 //! Builds the question to a provider about one resource, and looks up its answer.
 
 use super::{MarkedTarget, ProviderRound, QuestionState, ReferenceValues};
-use crate::change::DeclaredProperties;
+use crate::change::{DeclaredProperties, awaited_by};
 use crate::opinion::{Question, QuestionKey, QuestionTarget, QuestionValue};
 use crate::planning::case::DeclaredResource;
 use crate::planning::draft::PlanDraft;
@@ -134,15 +134,7 @@ impl<'w, 'a> ProviderRound<'w, 'a> {
             let is_applied = case.row.zip(id).is_some_and(|(row, id)| row.references.contains(id));
             (source.is_group() && source.stack != stack && !is_applied).then(|| source.resource.label.clone())
         };
-        let mut awaited: Option<Label> = None;
-        value.for_each_leaf(&mut |_, leaf| {
-            if let PlannedLeaf::Unknown { from, .. } = leaf
-                && awaited.is_none()
-            {
-                awaited = from.iter().find_map(group_of);
-            }
-        });
-        awaited
+        awaited_by(value).find_map(group_of)
     }
 
     /// The target for a question, and a fingerprint of its declaration if the plan changes it.
@@ -182,8 +174,7 @@ impl<'w, 'a> ProviderRound<'w, 'a> {
         previous: Option<&'a Stored>,
         values: ReferenceValues,
     ) -> QuestionValue {
-        let mut has_secrets = false;
-        planned.for_each_leaf(&mut |_, leaf| has_secrets |= !matches!(leaf, PlannedLeaf::Unknown { .. }));
+        let has_secrets = planned.leaves().any(|leaf| !matches!(leaf, PlannedLeaf::Unknown { .. }));
         let secrets = if has_secrets {
             self.resolve_quietly(draft, node, previous, values).1.into_inner()
         } else {

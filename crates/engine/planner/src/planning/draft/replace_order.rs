@@ -7,9 +7,10 @@ use crate::planning::containment::has_natural_key;
 use crate::planning::edges::rows_bound_to;
 use crate::planning::in_place::name_paths;
 use crate::planning::in_the_way::blocks_successor;
-use crate::planning::links::for_each_ref;
 use crate::planning::requested::is_requested;
-use formwork_core_model::{Certainty, DeletionPolicy, ImmutableRule, Label, Object, PatchOp, ReplaceOrder};
+use formwork_core_model::{
+    Certainty, DeletionPolicy, ImmutableRule, Label, Object, PatchOp, ReplaceOrder, references_in,
+};
 use rustc_hash::FxHashSet;
 
 impl PlanDraft<'_, '_> {
@@ -114,12 +115,10 @@ impl PlanDraft<'_, '_> {
         }
         let forcing = patch.iter().filter(|operation| operation.immutable);
         forcing.filter_map(|operation| case.resource().properties.at(&operation.path)).any(|value| {
-            let mut follows =
-                value.as_plain().is_some_and(|own| new_names.iter().any(|name| name.as_plain() == Some(own)));
-            for_each_ref(&value, &mut |reference| {
-                follows |= self.planned_outcome_of(case, reference).as_ref().is_some_and(is_renamed);
-            });
-            follows
+            value.as_plain().is_some_and(|own| new_names.iter().any(|name| name.as_plain() == Some(own)))
+                || references_in(&value).any(|reference| {
+                    self.planned_outcome_of(case, reference).as_ref().is_some_and(is_renamed)
+                })
         })
     }
 

@@ -6,8 +6,8 @@ use crate::planning::matching::MatchValue;
 use crate::planning::request_index::RequestIndex;
 use formwork_core_model::generator::{GENERATION, ROTATION, is_generator};
 use formwork_core_model::{
-    Expr, ExprLeaf, Json, Part, Path, Ref, Row, Segment, Stored, StoredLeaf, TargetName, Tree, TypeName,
-    canonical, digest_of, same,
+    Expr, ExprLeaf, Json, Path, Ref, Row, Segment, Stored, StoredLeaf, TargetName, Tree, TypeName, canonical,
+    digest_of, same,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -201,17 +201,8 @@ impl Comparison<'_, '_> {
                 _ => self.row.references.contains(&source.id),
             })
         };
-        let mut is_same = true;
-        declared.for_each_leaf(&mut |_, leaf| {
-            is_same &= match leaf {
-                ExprLeaf::Ref(reference) => is_source(reference),
-                ExprLeaf::Template(parts) | ExprLeaf::Formula(_, parts) => {
-                    parts.iter().all(|part| !matches!(part, Part::Ref(reference) if !is_source(reference)))
-                }
-                ExprLeaf::Secret(_) | ExprLeaf::KeepPrevious | ExprLeaf::Once(_) => true,
-            };
-        });
-        is_same
+        let computed = declared.leaves().filter(|leaf| !matches!(leaf, ExprLeaf::Once(_)));
+        computed.flat_map(ExprLeaf::references).all(is_source)
     }
 }
 

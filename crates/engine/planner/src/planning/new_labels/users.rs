@@ -4,13 +4,12 @@
 
 use super::Pair;
 use crate::moves::referred_value;
-use crate::planning::links::for_each_ref;
+use crate::planning::edges::names_row;
 use crate::planning::request_index::{Referent, RequestIndex};
 use crate::planning::resolve::from_state;
 use formwork_core_model::setting_names::{ACCOUNT_NAMES, OBJECT_NAMES};
 use formwork_core_model::{
-    DeletionPolicy, Expr, ExprLeaf, Path, Planned, PlannedLeaf, RefTarget, Row, Segment, Stored, StoredLeaf,
-    group, same,
+    DeletionPolicy, Expr, ExprLeaf, Path, Planned, PlannedLeaf, Row, Segment, Stored, StoredLeaf, group, same,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -62,11 +61,11 @@ impl Users {
         let mut of_nodes = vec![BTreeMap::<usize, Vec<Path>>::new(); index.nodes.len()];
         for (user, node) in index.nodes.iter().enumerate() {
             node.resource.properties.for_each_leaf(&mut |path, leaf| {
-                for_each_ref(&Expr::Leaf(leaf.clone()), &mut |reference| {
+                for reference in leaf.references() {
                     if let Referent::Node(used) = index.find(node.stack, &reference.to) {
                         of_nodes[used as usize].entry(user).or_default().push(path.clone());
                     }
-                });
+                }
             });
         }
         Self { of_rows, of_nodes }
@@ -282,15 +281,13 @@ fn has_new_label(index: &RequestIndex<'_>, pair: Pair) -> bool {
 /// Whether a row that refers to `source` is known to have more than an explicit dependency on it.
 fn is_certain_user(user: &Row, source: &Row) -> bool {
     let mut dependencies = user.declared_metadata().lifecycle().depends_on.iter();
-    !dependencies.any(|on| names(on, source)) || has_value_of(user, source)
+    !dependencies.any(|on| names_row(on, source)) || has_value_of(user, source)
 }
 
 /// Whether a row was sent a secret whose origin it does not record, such as a text with a password.
 fn has_digest(user: &Row) -> bool {
     let Some(object) = &user.current else { return false };
-    let mut found = false;
-    object.sent.for_each_leaf(&mut |_, leaf| found |= matches!(leaf, StoredLeaf::Digest(_)));
-    found
+    object.sent.leaves().any(|leaf| matches!(leaf, StoredLeaf::Digest(_)))
 }
 
 /// Whether a resource only has an explicit dependency on a pair. The row of a template's resource does not record that.
@@ -305,16 +302,9 @@ fn only_waits(index: &RequestIndex<'_>, user: Pair, pair: Pair) -> bool {
 /// Whether one of a row's properties is a reference to `source`.
 fn has_value_of(user: &Row, source: &Row) -> bool {
     let Some(object) = &user.current else { return false };
-    let mut has_value = false;
-    object.sent.for_each_leaf(&mut |_, leaf| match leaf {
-        StoredLeaf::Held { row, .. } => has_value |= *row == source.id,
-        StoredLeaf::Resolved { reference, .. } => has_value |= names(&reference.to, source),
-        StoredLeaf::Sealed { .. } | StoredLeaf::Digest(_) => {}
-    });
-    has_value
-}
-
-fn names(target: &RefTarget, row: &Row) -> bool {
-    let RefTarget::Resource { type_name, label, .. } = target else { return false };
-    *label == row.label && type_name.as_ref().is_none_or(|name| *name == row.type_name)
+    object.sent.leaves().any(|leaf| match leaf {
+        StoredLeaf::Held { row, .. } => *row == source.id,
+        StoredLeaf::Resolved { reference, .. } => names_row(&reference.to, source),
+        StoredLeaf::Sealed { .. } | StoredLeaf::Digest(_) => false,
+    })
 }

@@ -10,7 +10,7 @@ use crate::opinion::Piece;
 use crate::planning::request_index::Referent;
 use formwork_core_model::{
     Diagnostic, Digest, ErrorCode, Formula, FormulaError, INPUT_DEPTH, Json, Operand, Part, Path, Planned,
-    PlannedLeaf, Ref, Secret, Visibility, depth, digest_of,
+    PlannedLeaf, Ref, Secret, Visibility, depth, digest_of, digests_in,
 };
 
 /// The operands of a formula.
@@ -75,11 +75,7 @@ impl Resolver<'_, '_> {
             Part::Text(_) | Part::Ref(_) => None,
         };
         let operands: Vec<Operand> = parts.iter().map(operand).collect::<Option<_>>()?;
-        let mut is_stored = false;
-        if let Some(previous) = self.previous {
-            previous.for_each_leaf(&mut |_, leaf| is_stored |= leaf.digest() == Some(of_parts));
-        }
-        if is_stored {
+        if self.previous.into_iter().flat_map(digests_in).any(|stored| stored == of_parts) {
             return None;
         }
         Some(digest_of(self.index.request.key, &formula.evaluate(&operands).ok()??))

@@ -6,7 +6,7 @@
 use super::{Resolver, descend};
 use crate::change::View;
 use crate::planning::consult::ReferenceValues;
-use formwork_core_model::{Action, Json, Ref, RefPath, ResourceKind, digest_of};
+use formwork_core_model::{Action, Json, Ref, RefPath, ResourceKind, digest_of, digests_in};
 use formwork_rules::is_in_id;
 
 impl Resolver<'_, '_> {
@@ -33,9 +33,7 @@ impl Resolver<'_, '_> {
     fn was_copied(&self, value: &Json) -> bool {
         let Some(previous) = self.previous else { return false };
         let digest = digest_of(self.index.request.key, value);
-        let mut is_concealed = false;
-        previous.for_each_leaf(&mut |_, leaf| is_concealed |= leaf.digest() == Some(digest));
-        is_concealed || occurs_in(value, &previous.comparable())
+        digests_in(previous).any(|stored| stored == digest) || occurs_in(value, &previous.comparable())
     }
 
     /// The referenced value as its resource's step sends it.

@@ -48,10 +48,8 @@ impl ResourcePlanner<'_, '_, '_> {
         let ignored = case.node.ignored.as_ref().map_or_default(|ignored| ignored.paths_in(sent));
         defaults.retain(|(name, _)| !ignored.contains(&Path::of([name])));
 
-        let mut has_secret = View::of(sent).has_secret();
-        declared.to_planned().for_each_leaf(&mut |_, leaf| {
-            has_secret |= !matches!(leaf, PlannedLeaf::Unknown { secret: false, .. });
-        });
+        let is_secret = |leaf: &PlannedLeaf| !matches!(leaf, PlannedLeaf::Unknown { secret: false, .. });
+        let has_secret = View::of(sent).has_secret() || declared.to_planned().leaves().any(is_secret);
         let contents = self.index.request.hints.contents(&case.resource().type_name);
         for (name, default) in &mut defaults {
             if has_secret && contents.iter().any(|content| content.mode.as_deref() == Some(&**name)) {

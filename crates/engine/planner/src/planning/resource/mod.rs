@@ -268,13 +268,10 @@ fn changes_type_or_target(case: &DeclaredResource<'_, '_>, object: &Object) -> b
 /// The paths of the kept secrets, which are stored only as digests.
 fn kept_paths(properties: &DeclaredProperties<'_>) -> Vec<Path> {
     let mut kept = Vec::new();
-    for (name, member) in &properties.0 {
-        let value = member.to_planned();
-        value.for_each_leaf(&mut |path, leaf| {
-            if matches!(leaf, formwork_core_model::PlannedLeaf::Kept(_)) {
-                kept.push(Path::root().key(&**name).join(path));
-            }
-        });
-    }
+    properties.to_planned().for_each_leaf(&mut |path, leaf| {
+        if matches!(leaf, formwork_core_model::PlannedLeaf::Kept(_)) {
+            kept.push(path.clone());
+        }
+    });
     kept
 }

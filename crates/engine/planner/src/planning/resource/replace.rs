@@ -5,7 +5,6 @@ use crate::change::{ChangeDecision, ExistingObject, decide};
 use crate::planning::case::DeclaredResource;
 use crate::planning::cause::{declaration_place, link};
 use crate::planning::draft::{CleanupDraft, NativeIdEffect, blank_step, row_ref};
-use crate::planning::links::for_each_ref;
 use crate::planning::request_index::Referent;
 use crate::planning::requested::is_requested;
 use crate::planning::resolve::{SecretSource, unavailable};
@@ -13,7 +12,7 @@ use crate::planning::safeguards::disposal_policy;
 use crate::planning::tiers::text_at;
 use formwork_core_model::{
     Action, Cause, CauseKind, Certainty, Condition, DeletionPolicy, Diagnostic, ErrorCode, Guard, LookupRule,
-    NativeId, Object, PatchOp, Path, Planned, ReplaceOrder, Row, Step, StepId, Stored,
+    NativeId, Object, PatchOp, Path, Planned, ReplaceOrder, Row, Step, StepId, Stored, references_in,
 };
 
 impl<'a> ResourcePlanner<'_, '_, 'a> {
@@ -230,10 +229,9 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
         }
         let Some(follows) = case.row else { return };
         // Collect the dependencies that the rebuilt declaration shows. Any other was embedded in a string.
-        let mut referents = Vec::new();
-        for_each_ref(&resource.properties, &mut |reference| {
-            referents.push(self.index.find(case.node.stack, &reference.to));
-        });
+        let mut referents: Vec<Referent> = references_in(&resource.properties)
+            .map(|reference| self.index.find(case.node.stack, &reference.to))
+            .collect();
         referents
             .extend(resource.target.as_ref().map(|target| self.index.find_target(case.node.stack, target)));
         for (on, _) in resource.dependencies() {
@@ -245,7 +243,7 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
                 .is_some_and(|planned_outcome| planned_outcome.identity != NativeIdEffect::Stays);
             changes && !referents.contains(&Referent::Node(**on))
         });
-        let found: Vec<Diagnostic> = embedded.map(|on| {
+        for on in embedded {
             let on = &self.index.node(*on).resource.label;
             let stack = &self.index.stack(case.node.stack).key.name;
             let text = format!(
@@ -254,10 +252,7 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
                 follows.label
             );
             let error = Diagnostic::error(ErrorCode::DependentNotDeclared, resource.path.clone(), text);
-            error.hint("declare it in the same forma")
-        }).collect();
-        for error in found {
-            self.found.push(error);
+            self.found.push(error.hint("declare it in the same forma"));
         }
     }
 

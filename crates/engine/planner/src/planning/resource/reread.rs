@@ -11,13 +11,12 @@ use crate::planning::cause::{cause_about, declaration_place};
 use crate::planning::consult::{QuestionState, ReferenceValues};
 use crate::planning::containment::replaced_in_group;
 use crate::planning::draft::NativeIdEffect;
-use crate::planning::links::for_each_ref;
 use crate::planning::request_index::{ReadResult, Referent};
 use crate::planning::resolve::unavailable;
 use formwork_core_model::{
-    Action, Condition, DeletionPolicy, DependentFate, Diagnostic, DiagnosticDetail, ErrorCode, Expr, Guard,
-    Label, Object, Patch, Path, Planned, PlannedLeaf, Ref, ResourceKind, RowRef, Segment, Step, StepId,
-    stricter, with_value,
+    Action, Condition, DeletionPolicy, DependentFate, Diagnostic, DiagnosticDetail, ErrorCode, Guard, Label,
+    Object, Patch, Path, Planned, PlannedLeaf, Ref, ResourceKind, RowRef, Segment, Step, StepId, stricter,
+    with_value,
 };
 
 /// The property in which the types of providers have the references that only order them.
@@ -126,7 +125,7 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
             return namings;
         }
         resource.properties.for_each_leaf(&mut |path, leaf| {
-            for_each_ref(&Expr::Leaf(leaf.clone()), &mut |reference| {
+            for reference in leaf.references() {
                 if let Referent::Node(node) = index.find(case.node.stack, &reference.to)
                     && !Path::of([DEPENDS_ON]).contains(path)
                     && self.keeps_name(node, reference, case.node.is_group())
@@ -136,7 +135,7 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
                         && case.schema.hints_along(path).iter().any(|hint| hint.create_only);
                     namings.push(Naming { path: path.clone(), reference: reference.clone(), node, is_fixed });
                 }
-            });
+            }
         });
         if case.node.is_group() || namings.is_empty() {
             return namings;
