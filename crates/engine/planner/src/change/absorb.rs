@@ -2,13 +2,11 @@
 //!
 //! This is the inverse of the change rule ([`diff`](super::diff)).
 
-use super::compare::{Sameness, Secrets, compare_property, entity_key};
-use super::compare_hinted::{
-    CompareOptions, Hints, IndexedItems, MAX_PAIRED, Operands, compare_hinted, unequal,
-};
+use super::compare::{Sameness, entity_key};
+use super::compare_hinted::{IndexedItems, MAX_PAIRED, Operands, unequal};
 use super::drift::drift;
 use super::kept::keeps_changes;
-use super::rule::{CompareRules, hint, is_private};
+use super::rule::{CompareRules, is_private};
 use super::view::View;
 use formwork_core_model::{
     Amend, Amendment, DriftedProperty, Json, Object, PatchOp, Path, Planned, PlannedLeaf, Schema, Segment,
@@ -54,11 +52,10 @@ pub fn unabsorbed(
             return None;
         }
         let declared = View::of(declared).member(name)?;
-        let hints = schema.property(name).and_then(Hints::of);
-        let rules = CompareRules { method: &hint(schema, name).update_method, hints };
+        let rules = CompareRules::from_schema(schema, name);
         let mut found = Amendments::default();
         match View::of(observed).member(name) {
-            Some(seen) if compare_by_rules(rules, Operands::Seen, declared, seen) == Sameness::Same => {
+            Some(seen) if rules.compare(Operands::Seen, declared, seen) == Sameness::Same => {
                 return None;
             }
             Some(seen) => found.diff_unequal(rules, &change.path, declared, seen),
@@ -66,7 +63,7 @@ pub fn unabsorbed(
         }
         let sent = View::of(&object.sent).member(name)?;
         // If the declaration has also changed since it was sent, absorbing would overwrite that change.
-        let conflict = compare_by_rules(rules, Operands::Sent, declared, sent) == Sameness::Different;
+        let conflict = rules.compare(Operands::Sent, declared, sent) == Sameness::Different;
         Some(DriftedProperty { name: name.clone(), conflict, amendments: found.0 })
     };
     // Only the properties that were sent, or recorded as unset, are checked for drift.
@@ -81,8 +78,7 @@ fn unabsorbed_appearance(
     observed: &Stored,
     declared: &Planned,
 ) -> Option<DriftedProperty> {
-    let hints = schema.property(name).and_then(Hints::of);
-    let rules = CompareRules { method: &hint(schema, name).update_method, hints };
+    let rules = CompareRules::from_schema(schema, name);
     let path = Path::root().key(Arc::clone(name));
     let seen = View::of(observed).member(name)?;
     let mut found = Amendments::default();
@@ -93,7 +89,7 @@ fn unabsorbed_appearance(
     // The property has been declared since the last apply, so a different live value is a conflict.
     let live = seen.comparable()?;
     let nothing = if live.is_array() { Json::Array(Vec::new()) } else { Json::Null };
-    if compare_by_rules(rules, Operands::Seen, wanted, seen) == Sameness::Same
+    if rules.compare(Operands::Seen, wanted, seen) == Sameness::Same
         || keeps_changes(&nothing, &live, &declared.at(&path)?.masked())
     {
         return None;
@@ -102,27 +98,15 @@ fn unabsorbed_appearance(
     Some(DriftedProperty { name: Arc::clone(name), conflict: true, amendments: found.0 })
 }
 
-fn compare_by_rules(
-    rules: CompareRules<'_>,
-    operands: Operands<'_>,
-    declared: DeclaredView<'_>,
-    other: ObservedView<'_>,
-) -> Sameness {
-    match rules.hints {
-        Some(hints) => compare_hinted(hints, declared, other, CompareOptions::new(operands)),
-        None => compare_property(rules.method, declared, other, Secrets::Strict),
-    }
-}
-
 fn differs(rules: CompareRules<'_>, declared: DeclaredView<'_>, seen: ObservedView<'_>) -> bool {
-    compare_by_rules(rules, Operands::Seen, declared, seen) == Sameness::Different
+    rules.compare(Operands::Seen, declared, seen) == Sameness::Different
 }
 
 /// The comparison rules for a member of a value, or for an element if `name` is `None`.
 fn nested_rules<'s>(rules: CompareRules<'s>, name: Option<&str>) -> CompareRules<'s> {
-    let hints = if *rules.method == UpdateMethod::Atomic { None } else { rules.hints };
-    let hints = hints.map(|hints| name.map_or(hints, |name| hints.key(name)));
-    CompareRules { method: hints.map_or(&UpdateMethod::Array, |hints| &hints.hint.update_method), hints }
+    let hints = rules.hints.filter(|_| *rules.method != UpdateMethod::Atomic);
+    let rules = CompareRules { hints, ..rules };
+    name.map_or(rules.element(), |name| rules.key(name))
 }
 
 /// Whether the value is write-only or opaque, so that a read says nothing about it.

@@ -1,11 +1,11 @@
 //! Merges declared values into existing ones for `Ownership::Additive`, under which collections only grow.
 
 use super::compare::{Sameness, Secrets, compare, entity_key};
-use super::compare_hinted::{CompareOptions, Hints, Operands, compare_hinted};
-use super::rule::hint;
+use super::compare_hinted::{CompareOptions, Operands, compare_hinted};
+use super::rule::CompareRules;
 use super::view::View;
 use formwork_core_model::{
-    Json, Leaf, Planned, PlannedLeaf, Schema, Segment, Stored, StoredLeaf, Tree, UpdateMethod,
+    Json, Leaf, Planned, PlannedLeaf, Segment, Stored, StoredLeaf, Tree, UpdateMethod,
 };
 use indexmap::IndexMap;
 use std::collections::BTreeMap;
@@ -33,34 +33,6 @@ pub(crate) fn lift<L: Lifted>(stored: &Stored) -> Tree<L> {
     stored.map_leaves(|_, leaf| L::lift(leaf))
 }
 
-/// The rules for merging one value.
-#[derive(Clone, Copy)]
-pub(crate) struct MergeRules<'s> {
-    pub(super) method: &'s UpdateMethod,
-    hints: Option<Hints<'s>>,
-}
-
-impl<'s> MergeRules<'s> {
-    /// The rules for a property.
-    pub(crate) fn from_schema(schema: &'s Schema, name: &str) -> Self {
-        let hints = schema.property(name).and_then(Hints::of);
-        Self { method: &hint(schema, name).update_method, hints }
-    }
-
-    /// The rules for a member of the value.
-    pub(super) fn key(self, name: &str) -> Self {
-        match self.hints.map(|hints| hints.key(name)) {
-            Some(hints) => Self { method: &hints.hint.update_method, hints: Some(hints) },
-            None => Self { method: &UpdateMethod::Array, hints: None },
-        }
-    }
-
-    /// The rules for an element of the value.
-    pub(super) fn element(self) -> Self {
-        if self.hints.is_some() { self } else { Self { method: &UpdateMethod::Array, hints: None } }
-    }
-}
-
 /// Merges a declared value into `base`. Objects and arrays keep their existing members.
 ///
 /// `desired` is used to match elements, and the result is built from `declared`, which is the same declaration
@@ -69,7 +41,7 @@ pub(crate) fn merge<L: Lifted>(
     base: &Stored,
     desired: &Planned,
     declared: &Tree<L>,
-    rules: MergeRules<'_>,
+    rules: CompareRules<'_>,
 ) -> Tree<L> {
     // A value that stays as it is keeps its references and secrets.
     let stays = || declared.as_plain().is_none() && desired.comparable() == Some(base.comparable());
@@ -92,7 +64,7 @@ fn merge_objects<L: Lifted>(
     base: Vec<(std::sync::Arc<str>, Stored)>,
     desired: &IndexMap<std::sync::Arc<str>, Planned>,
     declared: &IndexMap<std::sync::Arc<str>, Tree<L>>,
-    rules: MergeRules<'_>,
+    rules: CompareRules<'_>,
 ) -> Tree<L> {
     let mut merged = IndexMap::new();
     for (name, value) in base {
@@ -114,7 +86,7 @@ fn merge_arrays<L: Lifted>(
     base: &[Stored],
     desired: &[Planned],
     declared: &[Tree<L>],
-    rules: MergeRules<'_>,
+    rules: CompareRules<'_>,
 ) -> Tree<L> {
     let mut taken = vec![false; desired.len()];
     let mut merged = Vec::with_capacity(base.len() + declared.len());
@@ -164,7 +136,7 @@ pub(super) fn namesake(own: &[ElementName], index: usize, others: &[ElementName]
 }
 
 /// Whether an existing element is the declared one: by key in an entity set, and otherwise by value.
-fn is_same_element(item: &Stored, wanted: &Planned, rules: MergeRules<'_>) -> bool {
+fn is_same_element(item: &Stored, wanted: &Planned, rules: CompareRules<'_>) -> bool {
     if let UpdateMethod::EntitySet(index) = rules.method {
         let key = entity_key(&index.0, View::of(item));
         return key.is_some() && key == entity_key(&index.0, View::of(wanted));

@@ -1,7 +1,6 @@
 //! Drift: changes made to an object outside Formwork.
 
 use super::additive::{lift, property_of};
-use super::compare_hinted::Hints;
 use super::ignored::co_owned::own_parts;
 use super::omitted::appeared;
 use super::rule::{CompareRules, has_drifted, hint, is_private};
@@ -41,11 +40,9 @@ pub fn drift(
             .collect(),
     };
     let drifted = |(place, name): &(usize, &str)| {
-        let hint = hint(schema, name);
-        let hints = schema.property(name).and_then(Hints::of);
-        let rules = CompareRules { method: &hint.update_method, hints };
+        let rules = CompareRules::from_schema(schema, name);
         ![TARGET_ADDRESS, REPLACED, BASELINE].contains(name)
-            && !is_private(hint)
+            && !is_private(hint(schema, name))
             && has_drifted(rules, object, observed, *place, name)
     };
     let change = |name: &str| PatchOp {

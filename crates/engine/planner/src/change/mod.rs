@@ -54,11 +54,11 @@ pub use undeclared::{DriftRules, UndeclaredChange, differences, undeclared_chang
 pub use unready::until_ready;
 pub use untouched::keep_baseline;
 
-pub(crate) use additive::{Lifted, MergeRules, lift, merge};
+pub(crate) use additive::{Lifted, lift, merge};
 pub(crate) use patches::as_configured;
 pub(crate) use properties::{DeclaredProperties, Member, awaited_by};
 pub(crate) use rule::{
-    ExistingObject, decide, hint, is_always_sent, is_private, merge_base, merged_into_existing,
+    CompareRules, ExistingObject, decide, hint, is_always_sent, is_private, merge_base, merged_into_existing,
 };
 pub(crate) use unread::{has_unread, taken_as_given};
 pub(crate) use view::View;

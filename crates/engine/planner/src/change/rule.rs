@@ -4,7 +4,7 @@
 //! value differs from the provider's response to the last write. It is already there if the observed value
 //! matches the declaration.
 
-use super::additive::{MergeRules, lift, merge, property_of};
+use super::additive::{lift, merge, property_of};
 use super::changed_secrets::changed_secrets;
 use super::compare::{Sameness, Secrets, compare_property};
 pub(crate) use super::compare_hinted::is_private;
@@ -136,7 +136,7 @@ pub(crate) fn merged_into_existing<'a>(
     let merge_member = |(name, member): (Cow<'a, str>, Member<'a>)| {
         let Some(base) = merge_base(existing, &name) else { return (name, member) };
         let desired = member.to_planned();
-        let value = merge(&base, &desired, &desired, MergeRules::from_schema(existing.schema, &name));
+        let value = merge(&base, &desired, &desired, CompareRules::from_schema(existing.schema, &name));
         (name, Member::Planned(Cow::Owned(value)))
     };
     DeclaredProperties(properties.0.into_iter().map(merge_member).collect())
@@ -384,6 +384,38 @@ pub(crate) struct CompareRules<'s> {
     pub(crate) hints: Option<Hints<'s>>,
 }
 
+impl<'s> CompareRules<'s> {
+    /// The rules for a property.
+    pub(crate) fn from_schema(schema: &'s Schema, name: &str) -> Self {
+        let hints = schema.property(name).and_then(Hints::of);
+        Self { method: &hint(schema, name).update_method, hints }
+    }
+
+    /// The rules for a member of the value.
+    pub(super) fn key(self, name: &str) -> Self {
+        let hints = self.hints.map(|hints| hints.key(name));
+        Self { method: hints.map_or(&UpdateMethod::Array, |hints| &hints.hint.update_method), hints }
+    }
+
+    /// The rules for an element of the value.
+    pub(super) fn element(self) -> Self {
+        if self.hints.is_some() { self } else { Self { method: &UpdateMethod::Array, hints: None } }
+    }
+
+    /// Compares a declared value with a sent or observed one.
+    pub(super) fn compare(
+        self,
+        operands: Operands<'_>,
+        declared: View<'_, PlannedLeaf>,
+        other: View<'_, StoredLeaf>,
+    ) -> Sameness {
+        match self.hints {
+            Some(hints) => compare_hinted(hints, declared, other, CompareOptions::new(operands)),
+            None => compare_property(self.method, declared, other, Secrets::Strict),
+        }
+    }
+}
+
 /// Nested changes of a property that force a replacement.
 #[derive(Default)]
 struct CreateOnlyChanges {
@@ -438,11 +470,10 @@ fn compare_declared(
     position: usize,
     name: &str,
 ) -> Sameness {
-    match (View::of(other).member_near(name, position), rules.hints) {
-        (Some(other), None) => compare_property(rules.method, declared, other, Secrets::Strict),
-        (Some(other), Some(hints)) => compare_hinted(hints, declared, other, CompareOptions::new(operands)),
-        (None, _) if matches!(declared, View::Unknown) => Sameness::Unknown,
-        (None, _) => Sameness::Different,
+    match View::of(other).member_near(name, position) {
+        Some(other) => rules.compare(operands, declared, other),
+        None if matches!(declared, View::Unknown) => Sameness::Unknown,
+        None => Sameness::Different,
     }
 }
 

@@ -1,6 +1,7 @@
 //! Keeps the defaults of a patch's classes from changing an object that exists.
 
-use crate::change::additive::{MergeRules, element_name, namesake, property_of};
+use crate::change::CompareRules;
+use crate::change::additive::{element_name, namesake, property_of};
 use crate::change::compare::entity_key;
 use crate::change::rule::{hint, is_private};
 use crate::change::view::View;
@@ -28,7 +29,7 @@ pub fn without_defaults(
         }
         let readable = live.filter(|_| !is_private(hint(schema, &name)));
         if let Some(existing) = property_of(readable.unwrap_or(sent), &name) {
-            value = defaults.replaced(value, &path, &existing, MergeRules::from_schema(schema, &name));
+            value = defaults.replaced(value, &path, &existing, CompareRules::from_schema(schema, &name));
         }
         written.insert(name, value);
     }
@@ -40,7 +41,7 @@ struct Defaults<'a>(BTreeSet<&'a Path>);
 impl Defaults<'_> {
     /// A value with the existing members in place of its defaults. They are not just left out, since an atomic value
     /// is not merged later.
-    fn replaced(&self, value: Expr, path: &Path, existing: &Stored, rules: MergeRules<'_>) -> Expr {
+    fn replaced(&self, value: Expr, path: &Path, existing: &Stored, rules: CompareRules<'_>) -> Expr {
         if let (Some(members), Some(_)) = (value.members(), existing.members()) {
             let mut result = IndexMap::new();
             for (name, member) in members {

@@ -4,8 +4,8 @@
 
 use super::{PendingChange, ResourcePlanner, dropped, kept_paths};
 use crate::change::{
-    ChangeDecision, DeclaredProperties, ExistingObject, Member, MergeRules, as_configured, merge, merge_base,
-    merged_into_existing, removing,
+    ChangeDecision, CompareRules, DeclaredProperties, ExistingObject, Member, as_configured, merge,
+    merge_base, merged_into_existing, removing,
 };
 use crate::planning::case::DeclaredResource;
 use crate::planning::cause::setting_links;
@@ -199,7 +199,7 @@ fn merged_inputs(existing: &ExistingObject<'_>, declared: &DeclaredProperties<'_
     let merged = members.into_iter().map(|(name, value)| {
         let desired = declared.0.iter().find(|(declared, _)| **declared == *name);
         let merged = desired.zip(merge_base(existing, &name)).map(|((_, member), base)| {
-            merge(&base, &member.to_planned(), &value, MergeRules::from_schema(existing.schema, &name))
+            merge(&base, &member.to_planned(), &value, CompareRules::from_schema(existing.schema, &name))
         });
         (name, merged.unwrap_or(value))
     });
