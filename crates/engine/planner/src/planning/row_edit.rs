@@ -1,6 +1,6 @@
 //! The steps of a state edit that rewrites objects. They have no declaration, and call no provider.
 
-use super::draft::blank_step;
+use super::draft::{blank_step, keeping_step};
 use crate::graph::narrow;
 use formwork_core_model::{
     Action, BaseRow, Catalog, EditRole, Label, Object, PinnedType, Plan, Row, RowId, RowRef, StackId, Step,
@@ -30,20 +30,22 @@ pub fn add_edit<'p>(
     catalog: &dyn Catalog,
 ) -> &'p mut Step {
     let RowEdit { row, stack, label, object, neighbours } = edit;
-    let name = row.map_or(RowRef::New(0), |row| RowRef::Existing(row.id.clone()));
-    let type_name = row.map(|row| &row.type_name).or(object.map(|object| &object.type_name));
-    let type_name = type_name.cloned().unwrap_or_else(|| "".into());
     let target = object.map_or_default(|object| object.target.clone());
-    let mut step = blank_step(stack, label, name, type_name, target, Action::Edit { role });
+    let action = Action::Edit { role };
+    let mut step = if let Some(row) = row {
+        Step {
+            stack: stack.clone(),
+            label: label.clone(),
+            ..keeping_step(row, &row.type_name, &target, action)
+        }
+    } else {
+        let type_name = object.map_or_else(|| "".into(), |object| object.type_name.clone());
+        blank_step(stack, label, RowRef::New(0), type_name, target, action)
+    };
     step.id = StepId(narrow(plan.steps.len()));
     step.after_steps
         .extend(plan.steps.iter().rfind(|other| other.edit_role().is_some()).map(|other| other.id));
     step.deletion_policy = object.map_or_default(|object| object.deletion_policy);
-    if let Some(row) = row {
-        step.references = row.references.iter().cloned().map(RowRef::Existing).collect();
-        step.metadata.clone_from(row.declared_metadata());
-        step.position = row.position;
-    }
 
     // The base rejects the plan if the row changes, or the new label is taken, before the plan starts.
     let same_label = neighbours.iter().filter(|other| row.is_none() && other.label == *label);

@@ -1,9 +1,9 @@
 //! The plan that gives one row another stack or label, without a declaration. It has one step and calls no provider.
 
-use super::draft::blank_step;
+use super::draft::keeping_step;
 use formwork_core_model::{
     Action, BaseRow, Catalog, Cause, Label, OnFailure, OperationKind, Ownership, PLAN_FORMAT, Patch,
-    PinnedType, Plan, PlannedStack, Row, RowId, RowRef, StackId, StackKey,
+    PinnedType, Plan, PlannedStack, Row, RowId, StackId, StackKey,
 };
 use indexmap::IndexMap;
 
@@ -28,15 +28,13 @@ pub fn plan_move(request: &RowMove<'_>, catalog: &dyn Catalog) -> Plan {
     let object = row.current.as_ref();
     let target = object.map_or_default(|object| object.target.clone());
     let action = Action::Rename { from: row.label.clone() };
-    let mut step =
-        blank_step(stack, label, RowRef::Existing(row.id.clone()), row.type_name.clone(), target, action);
+    let mut step = keeping_step(row, &row.type_name, &target, action);
+    step.stack = stack.clone();
+    step.label = label.clone();
     if *stack != row.stack {
         step.patch = Patch::of_move((&from.name, &to.name), ("", ""));
     }
     step.deletion_policy = object.map_or_default(|object| object.deletion_policy);
-    step.references = row.references.iter().cloned().map(RowRef::Existing).collect();
-    step.metadata.clone_from(row.declared_metadata());
-    step.position = row.position;
     step.cause = Cause::new(format!("`{label}` moves from `{}/{}`", from.name, row.label), None);
 
     let base = |stack: &StackId, row, beside| BaseRow {

@@ -12,10 +12,10 @@ use super::case::DeclaredResource;
 use super::cause::declaration_place;
 use super::links::Links;
 use super::request_index::{Referent, RequestIndex};
+use crate::planning::safeguards::disposal_policy;
 use formwork_core_model::{
-    Action, BaseRow, Cause, Condition, DeletionPolicy, Guard, Label, Metadata, NativeId, Patch, Path,
-    PinnedType, Planned, Ref, Row, RowRef, StackId, Step, StepId, Stored, TargetName, TargetRev, TypeName,
-    Undo,
+    Action, BaseRow, Cause, Condition, DeletionPolicy, Guard, Label, Metadata, NativeId, Object, Patch, Path,
+    PinnedType, Planned, Ref, Row, RowRef, StackId, Step, StepId, TargetName, TargetRev, TypeName, Undo,
 };
 use rustc_hash::{FxHashMap, FxHashSet};
 use std::collections::BTreeMap;
@@ -63,18 +63,32 @@ pub(crate) struct SecrecyChanges {
 }
 
 /// The deletion of an object that is, or will be, deposed.
-pub(crate) struct CleanupDraft {
+pub(crate) struct CleanupDraft<'a> {
     /// The declared resource it belonged to.
     pub(crate) node: Option<u32>,
     /// The row it belongs to, as an index into the request's.
     pub(crate) row: usize,
+    pub(crate) object: &'a Object,
+    /// The object's id; `None` if an update only may replace it.
     pub(crate) native_id: Option<NativeId>,
-    pub(crate) type_name: TypeName,
-    pub(crate) target: TargetRev,
     pub(crate) policy: DeletionPolicy,
     pub(crate) when: Condition,
-    pub(crate) before: Option<Stored>,
     pub(crate) cause: Cause,
+}
+
+impl<'a> CleanupDraft<'a> {
+    /// The unconditional cleanup of an object of a row without a declaration.
+    pub(crate) fn new(row: usize, object: &'a Object, policy: DeletionPolicy, cause: Cause) -> Self {
+        Self {
+            node: None,
+            row,
+            object,
+            native_id: Some(object.native_id.clone()),
+            policy: disposal_policy(policy),
+            when: Condition::Always,
+            cause,
+        }
+    }
 }
 
 /// A plan under construction.
@@ -94,7 +108,7 @@ pub(crate) struct PlanDraft<'w, 'a> {
     pub(crate) resolving: FxHashMap<usize, StepId>,
     /// The step that moves each row that moves.
     move_steps: FxHashMap<usize, StepId>,
-    pub(crate) cleanups: Vec<CleanupDraft>,
+    pub(crate) cleanups: Vec<CleanupDraft<'a>>,
     pub(crate) types: BTreeMap<TypeName, PinnedType>,
     pinned: FxHashSet<usize>,
     /// Rows that have a base already.
@@ -327,6 +341,22 @@ pub(crate) fn blank_step(
     }
 }
 
+/// A step on an object of an existing row, which does not come from a declaration.
+pub(crate) fn row_step(row: &Row, type_name: &TypeName, target: &TargetRev, action: Action) -> Step {
+    let name = RowRef::Existing(row.id.clone());
+    let step = blank_step(&row.stack, &row.label, name, type_name.clone(), target.clone(), action);
+    Step { position: row.position, ..step }
+}
+
+/// Like [`row_step`], for a step that leaves the row's references and metadata as they are.
+pub(crate) fn keeping_step(row: &Row, type_name: &TypeName, target: &TargetRev, action: Action) -> Step {
+    Step {
+        references: row.references.iter().cloned().map(RowRef::Existing).collect(),
+        metadata: row.declared_metadata().clone(),
+        ..row_step(row, type_name, target, action)
+    }
+}
+
 /// The target for a resource's step: the object's own revision if it is on the declared target.
 fn target_of(case: &DeclaredResource<'_, '_>) -> TargetRev {
     let declared = case.resource().target.as_ref();
@@ -336,9 +366,4 @@ fn target_of(case: &DeclaredResource<'_, '_>) -> TargetRev {
         }
         _ => declared.map_or_else(TargetRev::default, |name| TargetRev { name: name.clone(), revision: 0 }),
     }
-}
-
-/// A reference to an existing row, for steps that do not come from a declaration.
-pub(crate) fn row_ref(row: &Row) -> RowRef {
-    RowRef::Existing(row.id.clone())
 }

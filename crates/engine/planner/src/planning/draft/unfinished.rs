@@ -1,15 +1,14 @@
 //! The work that earlier operations have left unfinished: open intents and deposed objects.
 
-use super::{CleanupDraft, PlanDraft, PlannedOutcome, blank_step, row_ref};
+use super::{CleanupDraft, PlanDraft, PlannedOutcome, row_step};
 use crate::planning::case::DeclaredResource;
 use crate::planning::cause::{cause_about, declaration_place};
-use crate::planning::safeguards::{UndeclaredPolicies, disposal_policy};
+use crate::planning::safeguards::UndeclaredPolicies;
 use formwork_core_model::{
-    Action, Cause, Condition, DeletionPolicy, IntentKind, Object, Patch, Row, RowId, StepId, is_target_stack,
-    stricter,
+    Action, Cause, Condition, DeletionPolicy, IntentKind, Patch, RowId, is_target_stack, stricter,
 };
 
-impl PlanDraft<'_, '_> {
+impl<'a> PlanDraft<'_, 'a> {
     /// Adds a `Resolve` step for every row with an open intent. These steps come first, and each blocks only
     /// its own row's steps and their dependents.
     pub(crate) fn add_resolves(&mut self, policies: &UndeclaredPolicies) {
@@ -23,12 +22,8 @@ impl PlanDraft<'_, '_> {
                 continue;
             }
             self.pin_name(&intent.type_name);
-            let type_name = intent.type_name.clone();
-            let target = intent.target.clone();
-            let mut step =
-                blank_step(&row.stack, &row.label, row_ref(row), type_name, target, Action::Resolve);
+            let mut step = row_step(row, &intent.type_name, &intent.target, Action::Resolve);
             step.deletion_policy = intent.deletion_policy;
-            step.position = row.position;
             let text =
                 format!("the outcome of an earlier {} of `{}` is not known", effect(intent.kind), row.label);
             step.cause = Cause::new(text, None);
@@ -41,7 +36,12 @@ impl PlanDraft<'_, '_> {
                     self.index.row_nodes[at].map(|node| self.index.node(node).resource.deletion_policy);
                 let policy =
                     policies.for_row(at, stricter(object.deletion_policy, declared.unwrap_or_default()));
-                self.cleanups.push(replaced_before(row, at, object, policy, id));
+                let cause =
+                    Cause::new(format!("an earlier operation may have replaced `{}`", row.label), None);
+                self.cleanups.push(CleanupDraft {
+                    when: Condition::Replaced(id),
+                    ..CleanupDraft::new(at, object, policy, cause)
+                });
             }
         }
     }
@@ -57,17 +57,15 @@ impl PlanDraft<'_, '_> {
                 continue;
             }
             let declared = policies.for_row(at, DeletionPolicy::Delete);
-            self.cleanups.extend(row.deposed.iter().map(|object| CleanupDraft {
-                node: None,
-                row: at,
-                native_id: Some(object.native_id.clone()),
-                type_name: object.type_name.clone(),
-                target: object.target.clone(),
-                policy: disposal_policy(stricter(object.deletion_policy, declared)),
-                when: Condition::Always,
-                before: Some(object.sent.clone()),
-                cause: Cause::new(format!("`{}` was replaced by an earlier operation", row.label), None),
-            }));
+            for object in &row.deposed {
+                let cause = Cause::new(format!("`{}` was replaced by an earlier operation", row.label), None);
+                self.cleanups.push(CleanupDraft::new(
+                    at,
+                    object,
+                    stricter(object.deletion_policy, declared),
+                    cause,
+                ));
+            }
         }
     }
 
@@ -80,21 +78,13 @@ impl PlanDraft<'_, '_> {
     }
 
     /// Queues the cleanup of objects that earlier operations left deposed.
-    pub(crate) fn queue_deposed_cleanups(&mut self, case: &DeclaredResource<'_, '_>) {
+    pub(crate) fn queue_deposed_cleanups(&mut self, case: &DeclaredResource<'_, 'a>) {
         let Some(at) = case.node.row else { return };
         let Some(row) = case.row else { return };
         for object in &row.deposed {
-            self.cleanups.push(CleanupDraft {
-                node: Some(case.index),
-                row: at,
-                native_id: Some(object.native_id.clone()),
-                type_name: object.type_name.clone(),
-                target: object.target.clone(),
-                policy: disposal_policy(case.policy_for(object)),
-                when: Condition::Always,
-                before: Some(object.sent.clone()),
-                cause: cause_about(self.index, case.resource(), "was replaced by an earlier operation"),
-            });
+            let cause = cause_about(self.index, case.resource(), "was replaced by an earlier operation");
+            let cleanup = CleanupDraft::new(at, object, case.policy_for(object), cause);
+            self.cleanups.push(CleanupDraft { node: Some(case.index), ..cleanup });
         }
     }
 
@@ -130,10 +120,7 @@ impl PlanDraft<'_, '_> {
         }
         let label = index.row_index.get(named).map_or(&row.label, |at| &index.request.rows[*at].label);
         let text = format!("`{}` may have been made in `{label}`, which is replaced", row.label);
-        let type_name = intent.type_name.clone();
-        let target = intent.target.clone();
-        let action = Action::Delete { replacing: true };
-        let mut step = blank_step(&row.stack, &row.label, row_ref(row), type_name, target, action);
+        let mut step = row_step(row, &intent.type_name, &intent.target, Action::Delete { replacing: true });
         step.patch = Patch::AtRuntime;
         step.before = Some(intent.sent.clone());
         step.after_steps.extend(self.resolving.get(&at));
@@ -152,28 +139,6 @@ impl PlanDraft<'_, '_> {
         let node = self.index.row_index.get(row).and_then(|at| self.index.row_nodes[*at]);
         let planned_outcome = node.and_then(|node| self.planned_outcomes[node as usize]);
         planned_outcome.is_some_and(|planned_outcome| planned_outcome.goes_first && planned_outcome.replaced)
-    }
-}
-
-/// The cleanup of a row's current object, in case an unresolved create turns out to have replaced it.
-fn replaced_before(
-    row: &Row,
-    at: usize,
-    object: &Object,
-    policy: DeletionPolicy,
-    resolve: StepId,
-) -> CleanupDraft {
-    let text = format!("an earlier operation may have replaced `{}`", row.label);
-    CleanupDraft {
-        node: None,
-        row: at,
-        native_id: Some(object.native_id.clone()),
-        type_name: object.type_name.clone(),
-        target: object.target.clone(),
-        policy: disposal_policy(policy),
-        when: Condition::Replaced(resolve),
-        before: Some(object.sent.clone()),
-        cause: Cause::new(text, None),
     }
 }
 

@@ -13,14 +13,14 @@ use rustc_hash::FxHashMap;
 use std::collections::BTreeSet;
 
 /// A row or deposed object that the plan removes.
-enum Removal {
+enum Removal<'a> {
     /// A row, as an index into the request's.
     Row(usize),
     /// A deposed object.
-    Object(Box<CleanupDraft>),
+    Object(Box<CleanupDraft<'a>>),
 }
 
-impl RemovalPlanner<'_, '_, '_> {
+impl<'a> RemovalPlanner<'_, '_, 'a> {
     /// Adds the steps that remove undeclared rows and deposed objects. Those of a row wait for its `records`.
     pub(super) fn add_removals(&mut self, records: &FxHashMap<usize, Vec<StepId>>) {
         let going = self.removal_order();
@@ -31,7 +31,7 @@ impl RemovalPlanner<'_, '_, '_> {
         // For each removal, the stacks in which it is or waits for a cleanup-wave step, even through other
         // stacks.
         let mut late: Vec<BTreeSet<usize>> = vec![BTreeSet::new(); removals.len()];
-        let mut removals: Vec<Option<Removal>> = removals.into_iter().map(Some).collect();
+        let mut removals: Vec<Option<Removal<'_>>> = removals.into_iter().map(Some).collect();
         for at in topological_order(&before) {
             let (step, row) = match removals[at].take() {
                 Some(Removal::Row(row)) => (self.removal(row), row),
@@ -65,7 +65,7 @@ impl RemovalPlanner<'_, '_, '_> {
     }
 
     /// All removals, in the order that they would have without any references.
-    fn removals(&mut self, going: Vec<usize>) -> Vec<Removal> {
+    fn removals(&mut self, going: Vec<usize>) -> Vec<Removal<'a>> {
         // Cleanups were queued in dependency order, so reversing them puts dependents first.
         let objects = std::mem::take(&mut self.draft.cleanups)
             .into_iter()
@@ -80,7 +80,7 @@ impl RemovalPlanner<'_, '_, '_> {
     }
 
     /// For each removal, the removals that must precede it because they refer to it.
-    fn predecessors(&self, removals: &[Removal]) -> Vec<Vec<usize>> {
+    fn predecessors(&self, removals: &[Removal<'_>]) -> Vec<Vec<usize>> {
         let mut before = vec![Vec::new(); removals.len()];
         let through = self.order_by_references(removals, &mut before);
         self.order_by_dependents(removals, &mut before);
@@ -94,7 +94,11 @@ impl RemovalPlanner<'_, '_, '_> {
     /// precedes a deposed object of such a row if it still mentions that object's id.
     ///
     /// Returns the `attachesTo` edges separately, as pairs of a removal and one that should precede it.
-    fn order_by_references(&self, removals: &[Removal], before: &mut [Vec<usize>]) -> Vec<(usize, usize)> {
+    fn order_by_references(
+        &self,
+        removals: &[Removal<'_>],
+        before: &mut [Vec<usize>],
+    ) -> Vec<(usize, usize)> {
         let mut reached = Vec::new();
         let rows = self.index.request.rows;
         let mut of_row: FxHashMap<usize, Vec<usize>> = FxHashMap::default();
@@ -128,8 +132,8 @@ impl RemovalPlanner<'_, '_, '_> {
     }
 
     /// Orders by the declaration: the deposed objects of a resource's dependents are deleted before its own.
-    fn order_by_dependents(&self, removals: &[Removal], before: &mut [Vec<usize>]) {
-        let node = |one: &Removal| match one {
+    fn order_by_dependents(&self, removals: &[Removal<'_>], before: &mut [Vec<usize>]) {
+        let node = |one: &Removal<'_>| match one {
             Removal::Object(cleanup) => cleanup.node,
             Removal::Row(_) => None,
         };
@@ -150,7 +154,7 @@ impl RemovalPlanner<'_, '_, '_> {
     }
 }
 
-impl Removal {
+impl Removal<'_> {
     fn row(&self) -> usize {
         match self {
             Self::Row(row) => *row,
@@ -175,7 +179,7 @@ fn order_by_attachments(through: &[(usize, usize)], before: &mut [Vec<usize>]) {
 }
 
 /// Orders by the sent properties: a deposed object is deleted before the objects whose ids it contains.
-fn order_by_sent_ids(removals: &[Removal], rows: &[Row], before: &mut [Vec<usize>]) {
+fn order_by_sent_ids(removals: &[Removal<'_>], rows: &[Row], before: &mut [Vec<usize>]) {
     let mut of_id: FxHashMap<&str, Vec<usize>> = FxHashMap::default();
     for (at, one) in removals.iter().enumerate() {
         let id = match one {
@@ -188,8 +192,7 @@ fn order_by_sent_ids(removals: &[Removal], rows: &[Row], before: &mut [Vec<usize
     }
     for (at, one) in removals.iter().enumerate() {
         let Removal::Object(cleanup) = one else { continue };
-        let Some(sent) = &cleanup.before else { continue };
-        for_each_text(&sent.comparable(), &mut |text| {
+        for_each_text(&cleanup.object.sent.comparable(), &mut |text| {
             for named in of_id.get(text).into_iter().flatten().filter(|named| **named != at) {
                 before[*named].push(at);
             }
@@ -198,7 +201,7 @@ fn order_by_sent_ids(removals: &[Removal], rows: &[Row], before: &mut [Vec<usize
 }
 
 /// Deletes objects before their target, whose configuration the calls need.
-fn order_by_targets(removals: &[Removal], rows: &[Row], before: &mut [Vec<usize>]) {
+fn order_by_targets(removals: &[Removal<'_>], rows: &[Row], before: &mut [Vec<usize>]) {
     let mut targets: FxHashMap<(&StackId, &str), usize> = FxHashMap::default();
     for (at, one) in removals.iter().enumerate() {
         if let Removal::Row(row) = one
@@ -218,7 +221,7 @@ fn order_by_targets(removals: &[Removal], rows: &[Row], before: &mut [Vec<usize>
         };
         let lives_at: Vec<&TargetRev> = match one {
             Removal::Row(_) => of_row(),
-            Removal::Object(cleanup) => vec![&cleanup.target],
+            Removal::Object(cleanup) => vec![&cleanup.object.target],
         };
         let on = lives_at.iter().filter_map(|target| targets.get(&(&row.stack, target.name.as_str())));
         on.filter(|target| **target != at).for_each(|target| before[*target].push(at));

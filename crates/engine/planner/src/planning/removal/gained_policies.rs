@@ -1,9 +1,9 @@
 //! Records the safeguards that rows gain although the request does not declare them.
 
 use super::RemovalPlanner;
-use crate::planning::draft::{blank_step, row_ref};
+use crate::planning::draft::keeping_step;
 use crate::planning::request_index::ReadResult;
-use formwork_core_model::{Action, Cause, DeletionPolicy, Guard, Object, Row, RowRef, Step, StepId};
+use formwork_core_model::{Action, Cause, DeletionPolicy, Guard, Object, Row, Step, StepId};
 use rustc_hash::FxHashMap;
 
 impl RemovalPlanner<'_, '_, '_> {
@@ -45,15 +45,10 @@ impl RemovalPlanner<'_, '_, '_> {
 /// The step that gives a row another deletion policy, and leaves the rest of it as it is.
 fn policy_record(row: &Row, object: &Object, policy: DeletionPolicy) -> Step {
     let label = &row.label;
-    let type_name = object.type_name.clone();
-    let mut step =
-        blank_step(&row.stack, label, row_ref(row), type_name, object.target.clone(), Action::Record);
+    let mut step = keeping_step(row, &object.type_name, &object.target, Action::Record);
     step.guard =
         Guard::Unchanged { native_id: object.native_id.clone(), generation: row.generation, baseline: None };
     step.deletion_policy = policy;
-    step.references = row.references.iter().cloned().map(RowRef::Existing).collect();
-    step.metadata.clone_from(row.declared_metadata());
-    step.position = row.position;
     step.cause = Cause::new(format!("the deletion policy of `{label}` changed"), None);
     step
 }

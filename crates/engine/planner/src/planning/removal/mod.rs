@@ -5,12 +5,12 @@ mod delete_order;
 mod gained_policies;
 
 use super::cause::link;
-use super::draft::{PlanDraft, blank_step, row_ref};
+use super::draft::PlanDraft;
 use super::request_index::{ReadResult, RequestIndex};
 use super::safeguards::UndeclaredPolicies;
 use crate::change::baseline;
 use crate::planning::cause::declaration_place;
-use crate::planning::draft::CleanupDraft;
+use crate::planning::draft::{CleanupDraft, row_step};
 use formwork_core_model::generator::is_generator;
 use formwork_core_model::{
     Action, Cause, Condition, DeletionPolicy, Diagnostic, Diagnostics, ErrorCode, Guard, NativeId, Object,
@@ -207,12 +207,8 @@ impl RemovalPlanner<'_, '_, '_> {
 
     /// A bare removal step. It runs after the stack's creates and updates, if the operation can have any.
     fn removal_step(&self, row: &Row, type_name: &TypeName, target: &TargetRev, action: Action) -> Step {
-        let type_name = type_name.clone();
-        let target = target.clone();
-        let mut step = blank_step(&row.stack, &row.label, row_ref(row), type_name, target, action);
-        step.wave = if self.index.request.kind == OperationKind::Delete { 0 } else { DELETES };
-        step.position = row.position;
-        step
+        let wave = if self.index.request.kind == OperationKind::Delete { 0 } else { DELETES };
+        Step { wave, ..row_step(row, type_name, target, action) }
     }
 
     /// Whether the request is a destroy that names this row.
@@ -250,18 +246,17 @@ impl RemovalPlanner<'_, '_, '_> {
     }
 
     /// The step that deletes a deposed object. Such steps run last.
-    fn cleanup(&mut self, cleanup: CleanupDraft) -> Step {
+    fn cleanup(&mut self, cleanup: CleanupDraft<'_>) -> Step {
         let row = &self.index.request.rows[cleanup.row];
-        self.draft.pin_name(&cleanup.type_name);
-        let action = Action::Cleanup { native_id: cleanup.native_id };
-        let mut step =
-            blank_step(&row.stack, &row.label, row_ref(row), cleanup.type_name, cleanup.target, action);
+        let Object { type_name, target, sent, .. } = cleanup.object;
+        self.draft.pin_name(type_name);
+        let mut step = row_step(row, type_name, target, Action::Cleanup { native_id: cleanup.native_id });
         if let Condition::Replaced(on) = cleanup.when {
             step.after_steps.push(on);
         }
         step.after_steps.extend(self.draft.resolving.get(&cleanup.row));
         step.when = cleanup.when;
-        step.before = cleanup.before;
+        step.before = Some(sent.clone());
         // A reaped target has stayed unreachable, so its object is left alone.
         let is_reaped_target = self.index.is_reaped_target(&step.target.name);
         step.deletion_policy = if is_reaped_target { DeletionPolicy::Retain } else { cleanup.policy };
@@ -281,7 +276,7 @@ const CLEANUPS: u32 = 2;
 
 /// The id of the object that a cleanup deletes. If an update only may replace the object, it is the row's
 /// current one.
-fn deposed_id<'a>(cleanup: &'a CleanupDraft, rows: &'a [Row]) -> Option<&'a NativeId> {
+fn deposed_id<'a>(cleanup: &'a CleanupDraft<'_>, rows: &'a [Row]) -> Option<&'a NativeId> {
     let current = || rows[cleanup.row].current.as_ref().map(|object| &object.native_id);
     cleanup.native_id.as_ref().or_else(current)
 }

@@ -4,11 +4,10 @@ use super::{PendingChange, ResourcePlanner, kept_paths, settled_patch};
 use crate::change::{ChangeDecision, ExistingObject, decide};
 use crate::planning::case::DeclaredResource;
 use crate::planning::cause::{declaration_place, link};
-use crate::planning::draft::{CleanupDraft, NativeIdEffect, blank_step, row_ref};
+use crate::planning::draft::{CleanupDraft, NativeIdEffect, row_step};
 use crate::planning::request_index::Referent;
 use crate::planning::requested::is_requested;
 use crate::planning::resolve::{SecretSource, unavailable};
-use crate::planning::safeguards::disposal_policy;
 use crate::planning::tiers::text_at;
 use formwork_core_model::{
     Action, Cause, CauseKind, Certainty, Condition, DeletionPolicy, Diagnostic, ErrorCode, Guard, LookupRule,
@@ -347,11 +346,8 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
         cause: Cause,
         after: &[StepId],
     ) -> StepId {
-        let stack = &self.index.stack(case.node.stack).id;
-        let action = Action::Delete { replacing: true };
-        let type_name = object.type_name.clone();
-        let target = object.target.clone();
-        let mut step = blank_step(stack, &row.label, row_ref(row), type_name, target, action);
+        let mut step = row_step(row, &object.type_name, &object.target, Action::Delete { replacing: true });
+        step.stack = self.index.stack(case.node.stack).id.clone();
         step.guard = case.unchanged(row, object);
         step.when = when;
         step.after_steps = self.draft.after(case.index);
@@ -369,7 +365,7 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
     pub(super) fn cleanup_after(
         &mut self,
         case: &DeclaredResource<'_, 'a>,
-        object: &Object,
+        object: &'a Object,
         policy: DeletionPolicy,
         native_id: Option<NativeId>,
         step: StepId,
@@ -382,17 +378,10 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
             Some(_) => link(format!("`{}` is replaced", resource.label), place),
             None => link(format!("updating `{}` may replace it", resource.label), place),
         };
-        self.draft.cleanups.push(CleanupDraft {
-            node: Some(case.index),
-            row,
-            native_id,
-            type_name: object.type_name.clone(),
-            target: object.target.clone(),
-            policy: disposal_policy(policy),
-            when: Condition::Replaced(step),
-            before: Some(object.sent.clone()),
-            cause: Cause(std::iter::once(first).chain(cause).collect()),
-        });
+        let cause = Cause(std::iter::once(first).chain(cause).collect());
+        let cleanup = CleanupDraft::new(row, object, policy, cause);
+        let when = Condition::Replaced(step);
+        self.draft.cleanups.push(CleanupDraft { node: Some(case.index), native_id, when, ..cleanup });
     }
 }
 
