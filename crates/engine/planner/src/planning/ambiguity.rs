@@ -6,7 +6,6 @@
 //!
 //! Rows and nodes are identified by their indices.
 
-use super::cause::declaration_place;
 use super::consult::ProviderRound;
 use super::draft::PlanDraft;
 use super::links::Links;
@@ -92,11 +91,8 @@ impl RequestIndex<'_> {
 
     /// An `AmbiguousRename` error at a resource's declaration.
     pub(super) fn ambiguity(&self, node: usize, message: String, hint: String) -> Diagnostic {
-        let resource = self.nodes[node].resource;
-        Diagnostic::error(ErrorCode::LooksRenamed, resource.path.clone(), message)
-            .refined(ErrorCode::AmbiguousRename)
-            .at(declaration_place(self, resource))
-            .hint(hint)
+        let error = self.resource_error(self.nodes[node].resource, ErrorCode::LooksRenamed, message);
+        error.refined(ErrorCode::AmbiguousRename).hint(hint)
     }
 
     /// A row's object as messages name it: by its native id, if it has one.

@@ -271,14 +271,12 @@ impl<'r, 'a> Resolver<'r, 'a> {
 
     /// The error for a value that would make the properties deeper than they may be.
     fn too_deep(&self, reference: &Ref, path: &Path) -> Diagnostic {
-        let full = self.resource.properties_path.join(path);
         let message = format!(
             "`{reference}` is nested too deeply for `{}.{path}`: properties can have at most {INPUT_DEPTH} \
              levels",
             self.resource.label
         );
-        let place = self.index.request.desired.source_map.place(&full);
-        Diagnostic::error(ErrorCode::InputTooLarge, full, message).at(place)
+        self.index.property_error(self.resource, path, ErrorCode::InputTooLarge, message)
     }
 
     /// The planned value of a string with references or secrets in it.
@@ -571,14 +569,12 @@ impl RefValue {
 
 /// The error for a kept value that must be sent but whose plaintext is unavailable.
 pub(crate) fn unavailable(index: &RequestIndex<'_>, resource: &ResourceDesired, path: &Path) -> Diagnostic {
-    let full = resource.properties_path.join(path);
     let message = format!(
         "`{}.{path}` keeps its previous value, but its plaintext is no longer available",
         resource.label
     );
-    let place = index.request.desired.source_map.place(&full);
-    Diagnostic::error(ErrorCode::SecretUnavailableDiagnostic, full, message)
-        .at(place)
+    index
+        .property_error(resource, path, ErrorCode::SecretUnavailableDiagnostic, message)
         .hint("supply the value again")
 }
 

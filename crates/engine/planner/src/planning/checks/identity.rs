@@ -30,8 +30,7 @@ impl<'a> Checks<'_, 'a> {
                  plaintext",
                 resource.label, resource.type_name
             );
-            let place = self.index.request.desired.source_map.place(&full);
-            let error = Diagnostic::error(ErrorCode::ExposedCredential, full, message).at(place);
+            let error = self.index.property_error(resource, path, ErrorCode::ExposedCredential, message);
             self.found.push(error.hint("use a value that is not secret"));
         }
     }
@@ -58,8 +57,7 @@ references.retain(|reference| reference.visibility == Visibility::Clear);
                 && self.found.errors().all(|found| found.path != full)
             {
                 let message = format!("`{}.{path}` embeds a secret, but a secret in a target's configuration must be a whole value", resource.label);
-                let place = self.index.request.desired.source_map.place(&full);
-                let error = Diagnostic::error(ErrorCode::InvalidValue, full, message).at(place);
+                let error = self.index.property_error(resource, path, ErrorCode::InvalidValue, message);
                 self.found.push(error.hint("refer to a property that holds the whole value"));
             }
         });

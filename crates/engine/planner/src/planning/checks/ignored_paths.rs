@@ -3,8 +3,7 @@
 
 use super::Checks;
 use crate::planning::case::DeclaredResource;
-use crate::planning::cause::declaration_place;
-use formwork_core_model::{Diagnostic, ErrorCode, Expr, Ownership, Segment, Selector, Subject};
+use formwork_core_model::{ErrorCode, Expr, Ownership, Segment, Selector, Subject};
 
 impl Checks<'_, '_> {
     /// Rejects each path that splits a declared key at its dots, or leads into a declared value without parts.
@@ -18,8 +17,8 @@ impl Checks<'_, '_> {
         for pattern in &resource.metadata.lifecycle().ignore_changes {
             let Some(hint) = correction(&resource.properties, pattern.selectors()) else { continue };
             let text = format!("The ignored path `{pattern}` of `{}` can never match", resource.label);
-            let error = Diagnostic::error(ErrorCode::UnknownProperty, resource.path.clone(), text);
-            self.found.push(error.at(declaration_place(self.index, resource)).hint(hint));
+            let error = self.index.resource_error(resource, ErrorCode::UnknownProperty, text);
+            self.found.push(error.hint(hint));
         }
     }
 }

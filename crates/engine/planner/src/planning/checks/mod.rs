@@ -49,9 +49,8 @@ impl<'c, 'a> Checks<'c, 'a> {
         if case.node.ignored.is_some() {
             let resource = case.resource();
             let text = format!("`{}` is a data source, so it has no changes to ignore", resource.label);
-            let error = Diagnostic::error(ErrorCode::InvalidValue, resource.path.clone(), text);
-            self.found
-                .push(error.at(declaration_place(self.index, resource)).hint("remove the ignored paths"));
+            let error = self.index.resource_error(resource, ErrorCode::InvalidValue, text);
+            self.found.push(error.hint("remove the ignored paths"));
         }
     }
 }

@@ -9,7 +9,7 @@ use crate::planning::cause::declaration_place;
 use crate::planning::resolve::subtree;
 use formwork_core_model::{
     Action, Diagnostic, ErrorCode, Expr, ExprLeaf, Json, Matching, Ownership, Patch, PatchOp, Path, Planned,
-    ResourceDesired, Schema, Segment, Step, Stored, Subject, Tree, same,
+    Schema, Segment, Step, Stored, Subject, Tree, same,
 };
 
 impl<'a> Checks<'_, 'a> {
@@ -25,9 +25,17 @@ impl<'a> Checks<'_, 'a> {
         }
         let resource = case.resource();
         for (path, secret) in lacking(&resource.properties, case.schema, previous) {
-            let error = missing_previous_error(resource, &path, secret);
-            let place = self.index.request.desired.source_map.place(&error.path);
-            self.found.push(error.at(place));
+            let (code, why) = if secret {
+                (ErrorCode::SecretUnavailableDiagnostic, "the secret's plaintext is not available")
+            } else {
+                (ErrorCode::MissingParameter, "has none")
+            };
+            let message = format!(
+                "`{}.{path}` keeps its previous value, but the resource must be created and {why}",
+                resource.label
+            );
+            self.found
+                .push(self.index.property_error(resource, &path, code, message).hint("supply the value"));
         }
     }
 
@@ -251,17 +259,4 @@ fn lacking(properties: &Expr, schema: &Schema, previous: Option<&Stored>) -> Vec
         }
     });
     lacking
-}
-
-fn missing_previous_error(resource: &ResourceDesired, path: &Path, secret: bool) -> Diagnostic {
-    let full = resource.properties_path.join(path);
-    let what = format!("`{}.{path}` keeps its previous value", resource.label);
-    let (code, message) = if secret {
-        let why = "but the resource must be created and the secret's plaintext is not available";
-        (ErrorCode::SecretUnavailableDiagnostic, format!("{what}, {why}"))
-    } else {
-        let why = "but the resource must be created and has none";
-        (ErrorCode::MissingParameter, format!("{what}, {why}"))
-    };
-    Diagnostic::error(code, full, message).hint("supply the value")
 }

@@ -9,8 +9,8 @@ use crate::change::View;
 use crate::opinion::Piece;
 use crate::planning::request_index::Referent;
 use formwork_core_model::{
-    Diagnostic, Digest, ErrorCode, Formula, FormulaError, INPUT_DEPTH, Json, Operand, Part, Path, Planned,
-    PlannedLeaf, Ref, Secret, Visibility, depth, digest_of, digests_in,
+    Digest, ErrorCode, Formula, FormulaError, INPUT_DEPTH, Json, Operand, Part, Path, Planned, PlannedLeaf,
+    Ref, Secret, Visibility, depth, digest_of, digests_in,
 };
 
 /// The operands of a formula.
@@ -56,9 +56,7 @@ impl Resolver<'_, '_> {
             }
         };
         planned.unwrap_or_else(|message| {
-            let full = self.resource.properties_path.join(path);
-            let place = self.index.request.desired.source_map.place(&full);
-            self.found.push(Diagnostic::error(ErrorCode::InvalidValue, full, message).at(place));
+            self.found.push(self.index.property_error(self.resource, path, ErrorCode::InvalidValue, message));
             // Unknown, so that a provider is not asked about a value that nobody declared.
             Planned::Leaf(PlannedLeaf::Unknown { from: Vec::new(), secret: is_hidden })
         })

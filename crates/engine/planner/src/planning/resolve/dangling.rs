@@ -9,8 +9,7 @@ use crate::opinion::is_within;
 use crate::planning::request_index::{Referent, RequestIndex};
 use formwork_core_model::group::secret_marks_property;
 use formwork_core_model::{
-    ContentHint, Diagnostic, ErrorCode, Json, Object, Path, Ref, Segment, Stored, TypeName, Visibility,
-    omits_secret,
+    ContentHint, ErrorCode, Json, Object, Path, Ref, Segment, Stored, TypeName, Visibility, omits_secret,
 };
 
 /// Why a reference has no value.
@@ -100,9 +99,9 @@ impl Resolver<'_, '_> {
         };
         let Some((why, hint)) = explanation else { return known };
         let message = format!("`{}.{path}` refers to `{reference}`, which {why}", self.resource.label);
-        let full = self.resource.properties_path.join(path);
-        let place = self.index.request.desired.source_map.place(&full);
-        self.found.push(Diagnostic::error(ErrorCode::UnknownReference, full, message).at(place).hint(hint));
+        self.found.push(
+            self.index.property_error(self.resource, path, ErrorCode::UnknownReference, message).hint(hint),
+        );
         RefValue::Unknown
     }
 

@@ -6,14 +6,12 @@
 use super::ResourcePlanner;
 use crate::opinion::data_id;
 use crate::planning::case::DeclaredResource;
-use crate::planning::cause::{cause_about, declaration_place};
+use crate::planning::cause::cause_about;
 use crate::planning::consult::QuestionState;
 use crate::planning::draft::NativeIdEffect;
 use crate::planning::live_secrets::concealed_arguments;
 use crate::planning::resolve::SecretSource;
-use formwork_core_model::{
-    Action, Diagnostic, ErrorCode, Object, Patch, PatchOp, Path, Planned, Stored, same,
-};
+use formwork_core_model::{Action, ErrorCode, Object, Patch, PatchOp, Path, Planned, Stored, same};
 use indexmap::IndexSet;
 
 impl<'a> ResourcePlanner<'_, '_, 'a> {
@@ -22,11 +20,11 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
         let resource = case.resource();
         if case.row.is_some_and(|row| self.has_objects(row)) {
             let text = format!("`{}` is a managed resource, and cannot become a data source", resource.label);
-            let error = Diagnostic::error(ErrorCode::InvalidValue, resource.path.clone(), text)
+            let error = self
+                .index
+                .resource_error(resource, ErrorCode::InvalidValue, text)
                 .refined(ErrorCode::ManagedAsDataSource);
-            self.found.push(
-                error.at(declaration_place(self.index, resource)).hint("give the data source another name"),
-            );
+            self.found.push(error.hint("give the data source another name"));
             return;
         }
         let previous = case.object().map(|object| &object.sent);

@@ -284,9 +284,8 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
     fn reject_protected(&mut self, case: &DeclaredResource<'_, '_>) {
         let resource = case.resource();
         let text = format!("`{}` is protected and would have to be replaced", resource.label);
-        let error = Diagnostic::error(ErrorCode::ProtectedResource, resource.path.clone(), text);
-        let place = declaration_place(self.index, resource);
-        let mut error = error.at(place).hint("set its deletion policy to `delete` or `retain` first");
+        let error = self.index.resource_error(resource, ErrorCode::ProtectedResource, text);
+        let mut error = error.hint("set its deletion policy to `delete` or `retain` first");
         if resource.deletion_policy != DeletionPolicy::Protect {
             error.notes.extend([
                 "lifting a protection takes an apply of its own, without this change".to_owned(),
@@ -303,10 +302,12 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
             "Cannot replace `{}`: its old object is retained, and the new one would have the same name",
             resource.label
         );
-        let error = Diagnostic::error(ErrorCode::BlockedDeletion, resource.path.clone(), text)
+        let error = self
+            .index
+            .resource_error(resource, ErrorCode::BlockedDeletion, text)
             .refined(ErrorCode::SharedObject);
         let hint = "give it another name, or first lift `retain` in an apply of its own";
-        self.found.push(error.at(declaration_place(self.index, resource)).hint(hint));
+        self.found.push(error.hint(hint));
     }
 
     /// The explanation of a replacement: `why` if it is given, and otherwise the changes that force it.

@@ -307,9 +307,7 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
              first {remedy} in an apply of its own",
             naming.path
         );
-        let error = Diagnostic::error(ErrorCode::ProtectedResource, resource.path.clone(), text)
-            .at(declaration_place(self.index, resource))
-            .hint(hint);
+        let error = self.index.resource_error(resource, ErrorCode::ProtectedResource, text).hint(hint);
         self.found.push(error.detail(DiagnosticDetail::MayBeLost));
     }
 
