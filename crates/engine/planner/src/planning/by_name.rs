@@ -5,7 +5,6 @@
 //!
 //! An object's name is the values of the properties that identify it at its provider.
 
-use super::matching::MatchValue;
 use super::request_index::RequestIndex;
 use crate::ObjectName;
 use formwork_core_model::{DeletionPolicy, Path, TypeName};
@@ -138,14 +137,11 @@ impl RequestIndex<'_> {
             return None;
         }
         let object = row.current.as_ref()?;
-        ObjectName::from_object(self.kind(self.kind_of(&object.type_name)?).rules.as_deref()?, object)
+        ObjectName::from_object(self.rules_of(&object.type_name)?, object)
     }
 
     /// The values that a declaration has at the naming paths, as one text; `None` if one is not known.
     fn declared_name(&self, node: usize, paths: &[Path]) -> Option<String> {
-        ObjectName::values_at(paths, |path| match self.declared(node, path) {
-            MatchValue::Known(value) => Some(value),
-            MatchValue::New | MatchValue::Hidden => None,
-        })
+        ObjectName::values_at(paths, |path| self.known_value(node, path))
     }
 }

@@ -2,9 +2,10 @@
 
 use super::request_index::{Node, ReadResult, RequestIndex};
 use super::resolve::SecretSource;
-use crate::change::{ChangeDecision, baseline, until_ready};
+use crate::change::{ChangeDecision, ExistingObject, baseline, until_ready};
 use formwork_core_model::{
-    Certainty, Guard, Object, ResourceDesired, Row, Schema, SecretKeeping, Stored, TypeCapabilities,
+    Certainty, Guard, Object, Ownership, ResourceDesired, Row, Schema, SecretKeeping, Stored,
+    TypeCapabilities,
 };
 
 /// A declared resource with everything that is needed to plan it.
@@ -78,6 +79,19 @@ impl<'w, 'a> DeclaredResource<'w, 'a> {
             _ if self.is_unready() => Certainty::Uncertain,
             Certainty::Certain if self.is_resolving() => Certainty::Uncertain,
             certainty => certainty,
+        }
+    }
+
+    /// The inputs of the change rule for its object.
+    pub(crate) fn existing<'e>(&'e self, object: &'e Object, ownership: Ownership) -> ExistingObject<'e> {
+        ExistingObject {
+            schema: self.schema,
+            capabilities: self.capabilities,
+            ownership,
+            object,
+            observed: self.observed(),
+            certainty: self.certainty(),
+            adopts: self.adopts,
         }
     }
 

@@ -13,6 +13,7 @@
 use super::edges::{Bond, bond};
 use super::in_place::renames;
 use super::request_index::RequestIndex;
+use super::tiers::Wait;
 use crate::graph::{Acyclic, topological_order};
 use formwork_core_model::{
     Action, BaseRow, Condition, DeletionPolicy, Diagnostic, Diagnostics, ErrorCode, OperationKind, Patch,
@@ -47,9 +48,6 @@ enum WaitReason {
     /// Like `Prepared`, for a delete that another delete-first replacement waits for.
     PreparedIndirectly,
 }
-
-/// A step and one that it waits for, as indices.
-type Wait = (usize, usize);
 
 /// Moves deletes ahead of the deletes of the objects that they refer to. Warns if a dependent cannot be
 /// deleted first.
@@ -253,8 +251,7 @@ impl Waits<'_, '_> {
     }
 
     fn row(&self, step: &Step) -> Option<&Row> {
-        let id = step.row.existing()?;
-        self.index.row_index.get(id).map(|at| &self.index.request.rows[*at])
+        self.index.row_with_id(step.row.existing()?)
     }
 }
 
@@ -319,7 +316,8 @@ fn is_delete_first(step: &Step) -> bool {
 /// Whether a step is an update that renames its object.
 fn is_rename(index: &RequestIndex<'_>, step: &Step) -> bool {
     step.action == Action::Update
-        && (index.kind_of(&step.type_name).and_then(|kind| index.kind(kind).rules.as_deref()))
+        && index
+            .rules_of(&step.type_name)
             .is_some_and(|rules| renames(step, rules.schema(), rules.capabilities()))
 }
 

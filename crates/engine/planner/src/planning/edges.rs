@@ -138,8 +138,7 @@ pub(crate) fn reached_through(index: &RequestIndex<'_>, row: usize) -> FxHashSet
 fn is_child(index: &RequestIndex<'_>, row: usize, whole: usize) -> bool {
     let part = &index.request.rows[row];
     let whole = &index.request.rows[whole];
-    let kind = index.kind_of(&part.type_name).map(|kind| index.kind(kind));
-    let Some(parent) = kind.and_then(|kind| kind.rules.as_deref()?.parent()) else { return false };
+    let Some(parent) = index.rules_of(&part.type_name).and_then(|rules| rules.parent()) else { return false };
     if parent.type_name != whole.type_name || !part.references.contains(&whole.id) {
         return false;
     }
@@ -171,7 +170,7 @@ pub(super) enum Bond {
 
 /// The bond from an object to the row `to`, judged by the object's type and sent properties.
 pub(super) fn bond(index: &RequestIndex<'_>, type_name: &TypeName, sent: &Stored, to: &Row) -> Bond {
-    let Some(rules) = index.kind_of(type_name).and_then(|kind| index.kind(kind).rules.as_deref()) else {
+    let Some(rules) = index.rules_of(type_name) else {
         return Bond::Loose;
     };
     let is_at = |path: Path| sent.at(&path).is_some_and(|value| names(&value, to));

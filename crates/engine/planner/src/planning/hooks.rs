@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 /// row.
 pub(crate) fn add_hooks(index: &RequestIndex<'_>, plan: &mut Plan, announced: &FxHashMap<RowRef, Json>) {
     set_hooks(plan, |plan, step| {
-        let rules = index.kind(index.kind_of(&step.type_name)?).rules.as_deref()?;
+        let rules = index.rules_of(&step.type_name)?;
         let position = step.row.existing().and_then(|id| index.row_index.get(id));
         let observed = match position.map(|position| index.seen[*position]) {
             Some(ReadResult::Present(properties)) => Some(properties),
@@ -34,14 +34,11 @@ pub fn name_hooks_again(
 ) {
     set_hooks(plan, |plan, step| {
         let observation = step.row.existing().and_then(|id| observations.get(id));
-        let observed = match observation {
-            Some(Observation::Present { properties, .. }) => Some(properties),
-            _ => None,
-        };
+        let observed = observation.and_then(Observation::properties);
         let query = HookQuery { plan, rows, step, observed, announced: None };
         let hooks = catalog.get(&step.type_name)?.hooks(&query)?;
         // No hooks run for an object that is gone.
-        let is_gone = matches!(observation, Some(Observation::Gone { .. }));
+        let is_gone = observation.is_some_and(Observation::is_gone);
         Some(if is_gone { StepHooks { leaves_objects: true, ..StepHooks::default() } } else { hooks })
     });
 }

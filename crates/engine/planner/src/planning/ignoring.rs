@@ -77,15 +77,8 @@ impl<'a> DeclaredResource<'_, 'a> {
     pub(super) fn stop_ignoring(&self, change: &mut PendingChange<'a>, patch: &[PatchOp]) -> Vec<PatchOp> {
         let Some(declared) = change.declared.take() else { return Vec::new() };
         change.properties = declared;
-        let existing = ExistingObject {
-            schema: self.schema,
-            capabilities: self.capabilities,
-            ownership: Ownership::DeclaredOnly,
-            object: change.object,
-            observed: self.live(),
-            certainty: Certainty::Certain,
-            adopts: self.adopts,
-        };
+        let existing = self.existing(change.object, Ownership::DeclaredOnly);
+        let existing = ExistingObject { observed: self.live(), certainty: Certainty::Certain, ..existing };
         let all = decide(&existing, &change.properties).into_patch();
         // Add only the properties that the patch lacks. They are neither drift nor a reason for the replacement.
         let is_new = |change: &PatchOp| {

@@ -31,10 +31,7 @@ fn spot_of(index: &RequestIndex<'_>, object: &Object) -> Option<Spot> {
 /// Whether an object is in the way of its replacement by one of another type.
 pub(super) fn blocks_successor(index: &RequestIndex<'_>, node: usize, object: &Object) -> bool {
     let resource = index.nodes[node].resource;
-    let declared = |path: &_| match index.declared(node, path) {
-        super::matching::MatchValue::Known(value) => value.as_str().map(str::to_owned),
-        _ => None,
-    };
+    let declared = |path: &_| Some(index.known_value(node, path)?.as_str()?.to_owned());
     let new = resource.target.as_ref().and_then(|target| spot(index, &resource.type_name, target, &declared));
     new.is_some() && new == spot_of(index, object)
 }
@@ -78,7 +75,7 @@ pub(super) fn waits(index: &RequestIndex<'_>, steps: &[Step]) -> Vec<(usize, usi
         .filter(|step| matches!(step.action, Action::Delete { .. }) && step.when == Condition::Always)
     {
         let Some(id) = step.row.existing() else { continue };
-        let object = index.row_index.get(id).and_then(|at| index.request.rows[*at].current.as_ref());
+        let object = index.row_with_id(id).and_then(|row| row.current.as_ref());
         if named.contains(&id) {
             requested.push(step);
         } else if let Some(spot) = object.and_then(|object| spot_of(index, object)) {

@@ -259,10 +259,7 @@ impl<'a> RequestIndex<'a> {
         if let Some(id) = &resource.import {
             return self.only_match(node, find(RowKey::Id(id.to_string())));
         }
-        let declared = |path: &Path| match self.declared(node, path) {
-            MatchValue::Known(value) => Some(value),
-            MatchValue::New | MatchValue::Hidden => None,
-        };
+        let declared = |path: &Path| self.known_value(node, path);
         let id = |path: &Path| Some(RowKey::Id(declared(path)?.as_str()?.to_owned()));
         let chosen_id = match &rules.capabilities().lookup {
             LookupRule::ByNativeId(path) => id(path),
@@ -364,6 +361,11 @@ impl<'a> RequestIndex<'a> {
             )) => self.templated(node.stack, leaf, parts),
             Some(_) => MatchValue::Hidden,
         }
+    }
+
+    /// The [declared](Self::declared) value at a path, if it is known.
+    pub(super) fn known_value(&self, node: usize, path: &Path) -> Option<Json> {
+        if let MatchValue::Known(value) = self.declared(node, path) { Some(value) } else { None }
     }
 
     /// The value of a string with references, or of a formula, computed from the stored rows.

@@ -222,7 +222,7 @@ impl<'a> RequestIndex<'a> {
                 .map(|((key, _), at)| (key, at))
                 .chain(stacks().map(|(at, stack)| (&stack.key, at)))
                 .collect(),
-            targets: target_stack(request),
+            targets: StackKey::new(desired.project.clone(), TARGET_STACK),
             labels: LabelIndex::default(),
             row_labels: LabelIndex::new(&row_labels),
             stack_ids,
@@ -339,7 +339,8 @@ impl<'a> RequestIndex<'a> {
     /// Matches resources that have no live row with the row of their alias. Runs after all others are matched
     /// by label.
     fn match_aliases(&mut self) {
-        let is_live = |row: usize| self.request.rows[row].is_live();
+        let all = self.request.rows;
+        let is_live = |row: usize| all[row].is_live();
         for node in 0..self.nodes.len() {
             let Node { stack, resource, row, .. } = self.nodes[node];
             let Some(alias) = &resource.alias else { continue };
@@ -350,18 +351,11 @@ impl<'a> RequestIndex<'a> {
                 Matching::Label | Matching::TypeLabel => Matching::TypeLabel,
                 Matching::TypeLabelTarget => Matching::TypeLabelTarget,
             };
-            let mut rows = self.row_labels.find(stack, alias.as_str());
-            let found = rows.find(|at| {
+            let found = self.row_labels.find(stack, alias.as_str()).find(|at| {
                 let row = &self.request.rows[*at];
                 self.row_nodes[*at].is_none() && row.is_live() && matches(matching, row, resource)
             });
-            if let Some(found) = found {
-                if let Some(tombstone) = row {
-                    self.row_nodes[tombstone] = None;
-                }
-                self.row_nodes[found] = Some(narrow(node));
-                self.nodes[node].row = Some(found);
-            }
+            self.claim(node, found);
         }
     }
 
@@ -482,6 +476,16 @@ impl<'a> RequestIndex<'a> {
         self.type_index.get(name).copied()
     }
 
+    /// The rules of a type that a declaration or a row has.
+    pub(crate) fn rules_of(&self, name: &TypeName) -> Option<&dyn TypeRules> {
+        self.types[self.kind_of(name)?].rules.as_deref()
+    }
+
+    /// The row with an id.
+    pub(crate) fn row_with_id(&self, id: &RowId) -> Option<&'a Row> {
+        self.row_index.get(id).map(|at| &self.request.rows[*at])
+    }
+
     /// The abilities of a type that a declaration or a row has.
     pub(crate) fn abilities(&self, name: &TypeName) -> TypeAbilities {
         self.kind_of(name).map_or_default(|kind| self.types[kind].abilities())
@@ -524,7 +528,8 @@ impl<'a> RequestIndex<'a> {
             None => Some(stack),
             Some(key) => self.stack_index.get(key).copied(),
         };
-        stack.map_or(Referent::Nothing, |stack| self.find_label(stack, label, type_name.as_ref()))
+        let type_name = type_name.as_ref().map(TypeName::as_str);
+        stack.map_or(Referent::Nothing, |stack| self.find_name(stack, label.as_str(), type_name))
     }
 
     /// The live row that a stored reference in `stack` points to, even if the plan removes it.
@@ -546,11 +551,6 @@ impl<'a> RequestIndex<'a> {
     }
 
     /// Looks up a label in a stack: a declared resource, or else an undeclared row that stays.
-    pub(crate) fn find_label(&self, stack: usize, label: &Label, type_name: Option<&TypeName>) -> Referent {
-        self.find_name(stack, label.as_str(), type_name.map(TypeName::as_str))
-    }
-
-    /// [`find_label`](Self::find_label) with borrowed names.
     fn find_name(&self, stack: usize, label: &str, type_name: Option<&str>) -> Referent {
         let fits = |name: &TypeName| type_name.is_none_or(|wanted| wanted == name.as_str());
         let mut nodes = self.labels.find(stack, label);
@@ -574,11 +574,6 @@ impl<'a> RequestIndex<'a> {
             _ => Referent::Nothing,
         }
     }
-}
-
-/// The name of the stack that holds the project's shared targets.
-fn target_stack(request: &PlanRequest<'_>) -> StackKey {
-    StackKey::new(request.desired.project.clone(), TARGET_STACK)
 }
 
 /// Whether a row with the right label also has the type and target that the matching rule demands.

@@ -144,18 +144,7 @@ impl<'r, 'a> Resolver<'r, 'a> {
                 DeclaredProperties(resolved.collect())
             }
             // All properties are one expression. No front end produces this, but the model allows it.
-            whole => {
-                let resolved = self.value(whole, &mut Path::root());
-                let members = resolved.and_then(|value| value.members()).unwrap_or_default();
-                DeclaredProperties(
-                    members
-                        .into_iter()
-                        .map(|(name, value)| {
-                            (Cow::Owned(name.to_string()), Member::Planned(Cow::Owned(value)))
-                        })
-                        .collect(),
-                )
-            }
+            whole => DeclaredProperties::owning(&self.value(whole, &mut Path::root()).unwrap_or_default()),
         }
     }
 

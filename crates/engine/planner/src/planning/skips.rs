@@ -71,11 +71,6 @@ impl Skips {
         self.rows.extend(rows.map(|row| (row, RowSkip::Unread)));
     }
 
-    /// Undoes that for one row. Returns whether it was unread.
-    pub fn read_after_all(&mut self, row: &RowId) -> bool {
-        matches!(self.rows.get(row), Some(RowSkip::Unread)) && self.rows.remove(row).is_some()
-    }
-
     /// Marks a row as [hidden](RowSkip::Hidden).
     pub fn hide(&mut self, row: &Row) {
         self.rows.insert(row.id.clone(), RowSkip::Hidden(Box::new(row.clone())));
@@ -299,9 +294,7 @@ impl<'a> RequestIndex<'a> {
         if skips.rows.is_empty() {
             return needed;
         }
-        let is_gone = |row: &&RowId| {
-            skips.drift(row).is_some_and(|kept| matches!(kept.observation, Observation::Gone { .. }))
-        };
+        let is_gone = |row: &&RowId| skips.drift(row).is_some_and(|kept| kept.observation.is_gone());
         for step in &plan.steps {
             if step.action.has_effect() || step.has_inputs() {
                 needed.extend(step.row.existing().filter(|row| skips.drift(row).is_some()).cloned());

@@ -67,7 +67,7 @@ pub(super) fn with_waits(mut steps: Vec<Step>, waits: &[Wait], bases: &mut [Base
 
 /// The tier of the object that a step writes or removes.
 fn tier_of(index: &RequestIndex<'_>, step: &Step) -> Option<Tier> {
-    let rules = || index.kind(index.kind_of(&step.type_name)?).rules.as_deref();
+    let rules = || index.rules_of(&step.type_name);
     match step.action {
         Action::Create | Action::Update | Action::Replace => {
             rules()?.tier(&|path| text_at(step.after.as_ref()?, path))

@@ -76,9 +76,7 @@ impl Checks<'_, '_> {
 
     /// The properties that were last sent to the current object of a step's row.
     fn sent(&self, step: &Step) -> Option<&formwork_core_model::Stored> {
-        let id = step.row.existing()?;
-        let row = &self.index.request.rows[*self.index.row_index.get(id)?];
-        row.current.as_ref().map(|object| &object.sent)
+        Some(&self.index.row_with_id(step.row.existing()?)?.current.as_ref()?.sent)
     }
 
     /// The identity of a declaration or an object; `None` if its identifier is unknown or secret.

@@ -61,8 +61,7 @@ impl PlanDraft<'_, '_> {
             return references.cloned().map(RowRef::Existing).collect();
         };
         let is_old = |other: &Row| other.is_target() && row.is_at(other.label.as_str());
-        let kept = references
-            .filter(|id| !index.row_index.get(id).is_some_and(|at| is_old(&index.request.rows[*at])));
+        let kept = references.filter(|id| !index.row_with_id(id).is_some_and(is_old));
         let mut after: Vec<RowRef> = kept.cloned().map(RowRef::Existing).collect();
         let target = match index.find_target(stack, new) {
             Referent::Node(node) => Some(index.node(node).name.clone()),

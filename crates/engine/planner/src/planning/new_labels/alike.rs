@@ -2,7 +2,6 @@
 
 use super::Pair;
 use super::object_kind::ObjectKind;
-use crate::planning::matching::MatchValue;
 use crate::planning::request_index::RequestIndex;
 use formwork_core_model::generator::{GENERATION, ROTATION, is_generator};
 use formwork_core_model::{
@@ -183,10 +182,10 @@ impl Comparison<'_, '_> {
             if let ExprLeaf::Secret(secret) = leaf {
                 return Ok(Some(Stored::Plain(secret.expose().clone())));
             }
-            match self.index.declared(self.node, &base.join(path)) {
-                MatchValue::Known(value) => Ok(Some(Stored::Plain(value))),
-                MatchValue::New | MatchValue::Hidden => Err(()),
-            }
+            self.index
+                .known_value(self.node, &base.join(path))
+                .map(|value| Some(Stored::Plain(value)))
+                .ok_or(())
         });
         Some(resolved.ok()??.comparable())
     }

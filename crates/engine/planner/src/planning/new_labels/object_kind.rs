@@ -34,8 +34,7 @@ impl RequestIndex<'_> {
 
     pub(super) fn object_kind(&self, row: usize) -> ObjectKind {
         let Some(object) = &self.request.rows[row].current else { return ObjectKind::Unnamed };
-        let rules = self.kind_of(&object.type_name).and_then(|kind| self.kind(kind).rules.as_deref());
-        let Some(rules) = rules else { return ObjectKind::Unnamed };
+        let Some(rules) = self.rules_of(&object.type_name) else { return ObjectKind::Unnamed };
         if group::is_group(&object.type_name, rules.abilities()) {
             let has_secret = omitted_secrets(&object.echo).is_some_and(|secrets| in_clear(secrets).is_none());
             return if has_secret { ObjectKind::WithSecret } else { ObjectKind::Unnamed };

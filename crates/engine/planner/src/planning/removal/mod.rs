@@ -137,7 +137,7 @@ impl RemovalPlanner<'_, '_, '_> {
             );
             self.found.push(Diagnostic::warning(ErrorCode::UnknownType, path.clone(), text));
         }
-        let readable = self.readable(&object.type_name);
+        let readable = self.index.rules_of(&object.type_name).is_some_and(|rules| rules.capabilities().read);
         let observed = match self.index.seen[at] {
             ReadResult::Present(properties) if readable => Some(properties),
             ReadResult::Failed(message) => {
@@ -236,13 +236,6 @@ impl RemovalPlanner<'_, '_, '_> {
         let error =
             Diagnostic::error(ErrorCode::ProtectedResource, path, text).about(Subject::Row(row.id.clone()));
         self.found.push(error.hint("deploy it with the deletion policy `delete` or `retain` first"));
-    }
-
-    /// Whether the objects of a type can be read.
-    fn readable(&self, type_name: &TypeName) -> bool {
-        let kind = self.index.kind_of(type_name);
-        kind.and_then(|kind| self.index.kind(kind).capabilities())
-            .is_some_and(|capabilities| capabilities.read)
     }
 
     /// The step that deletes a deposed object. Such steps run last.

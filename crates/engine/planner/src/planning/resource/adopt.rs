@@ -149,16 +149,8 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
             return self.record_as_it_is(case, object, false);
         }
         // Plan the rest as if the row had the object already.
-        let DeclaredResource { index, node, schema, capabilities, .. } = *case;
-        let adopted = DeclaredResource {
-            index,
-            node,
-            schema,
-            capabilities,
-            row: Some(row),
-            seen: ReadResult::Present(seen),
-            adopts: true,
-        };
+        let adopted =
+            DeclaredResource { row: Some(row), seen: ReadResult::Present(seen), adopts: true, ..*case };
         self.compare(&adopted, row, object);
     }
 

@@ -26,19 +26,9 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
         let hints = self.index.request.hints;
         let unshared =
             case.observed().and_then(|seen| crate::without_shared(case.schema, hints, row, seen, rows));
-        let existing = ExistingObject {
-            schema: case.schema,
-            capabilities: case.capabilities,
-            ownership: case
-                .resource()
-                .handling
-                .ownership
-                .unwrap_or(self.index.stack(case.node.stack).ownership),
-            object: unshared.as_ref().unwrap_or(object),
-            observed: case.observed(),
-            certainty: case.certainty(),
-            adopts: case.adopts,
-        };
+        let ownership =
+            case.resource().handling.ownership.unwrap_or(self.index.stack(case.node.stack).ownership);
+        let existing = case.existing(unshared.as_ref().unwrap_or(object), ownership);
         let is_provider_patch = existing.ownership == Ownership::Additive && case.node.abilities.plans;
         let configured =
             existing.observed.filter(|_| is_provider_patch).map(|seen| as_configured(object, seen));

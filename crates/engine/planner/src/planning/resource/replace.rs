@@ -1,7 +1,7 @@
 //! Plans the replacement of an object, either create-first with a final cleanup, or delete-first.
 
 use super::{PendingChange, ResourcePlanner, kept_paths, settled_patch};
-use crate::change::{ChangeDecision, ExistingObject, decide};
+use crate::change::{ChangeDecision, decide};
 use crate::planning::case::DeclaredResource;
 use crate::planning::cause::{declaration_place, link};
 use crate::planning::draft::{CleanupDraft, NativeIdEffect, row_step};
@@ -52,15 +52,7 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
     ) {
         self.checks().reject_missing_previous(case, Some(&object.sent));
         let (properties, inputs) = self.resolved(case, Some(&object.sent), SecretSource::MustSend);
-        let existing = ExistingObject {
-            schema: case.schema,
-            capabilities: case.capabilities,
-            ownership: self.index.stack(case.node.stack).ownership,
-            object,
-            observed: case.observed(),
-            certainty: case.certainty(),
-            adopts: case.adopts,
-        };
+        let existing = case.existing(object, self.index.stack(case.node.stack).ownership);
         let patch = decide(&existing, &properties).into_patch();
         if is_requested(&case.resource().handling) && collides_with_retained(case, object, &patch) {
             self.reject_name_of_retained(case);

@@ -156,9 +156,7 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
     /// Whether a create-only property holds the id of a referenced object, and will refer to a newly created
     /// one.
     fn holds_id_of_recreated(&self, case: &DeclaredResource<'_, '_>, row: &Row, patch: &[PatchOp]) -> bool {
-        let index = self.index;
-        let referred = || row.references.iter().filter_map(|id| index.row_index.get(id));
-        let objects = || referred().filter_map(|at| index.request.rows[*at].current.as_ref());
+        let objects = || row.references.iter().filter_map(|id| self.index.row_with_id(id)?.current.as_ref());
         patch.iter().filter(|operation| operation.immutable).any(|operation| {
             let named = operation.before.as_ref().map(Stored::comparable);
             let anew =
