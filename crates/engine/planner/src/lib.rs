@@ -60,10 +60,7 @@ pub use change::{with_foreign, without_foreign, without_system_members};
 pub use check::{PlanFault, check};
 pub use findings::PluginFindings;
 pub use graph::{GraphEdge, GraphNode, Order, order};
-pub use moves::{
-    LabelDecisions, Move, MoveFacts, decide_new_labels, matched_rows, possible_moves, referred_operand,
-    referred_value,
-};
+pub use moves::{LabelDecisions, Move, MoveFacts, referred_operand, referred_value};
 pub use object_name::{ObjectName, with_plain_path};
 pub use opinion::{
     GroupReads, Opinion, Opinions, Piece, ProviderChange, Question, QuestionKey, QuestionTarget,
@@ -78,6 +75,7 @@ pub use planning::{
     is_placeholder, name_hooks_again, order_stacks, plan_move, refers_to_replaced, renames_object,
     replaced_in_group, request_replacement,
 };
+pub use planning::{decide_new_labels, matched_rows, possible_moves};
 pub use provider_value::ProviderValue;
 pub use reference_names::ReferenceNames;
 #[doc(hidden)]

@@ -2,7 +2,6 @@
 //!
 //! This file also resolves references from rows alone, without calling a provider.
 
-use crate::PlanRequest;
 use formwork_core_model::{
     Diagnostic, Json, Label, Operand, Path, Ref, RefPath, Row, RowId, Segment, StackId, StackKey, Stored,
     TargetName, TypeName, Visibility, digests_in, omits_secret,
@@ -12,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// Facts that the planner needs to move rows and cannot derive itself.
 #[derive(Clone, Debug, Default)]
 pub struct MoveFacts {
-    /// Stacks among [`PlanRequest::known`] whose rows a declaration may take over without naming the stack in its
+    /// Stacks among [`known`](crate::PlanRequest::known) whose rows a declaration may take over without naming the stack in its
     /// alias. Their other rows stay.
     pub sources: BTreeSet<StackId>,
     /// Whether a row's object can also be reached through another target. A row changes its target only if
@@ -41,12 +40,6 @@ pub struct Move {
     pub target: Option<TargetName>,
 }
 
-/// The moves that the plan would contain if every target change missing from [`MoveFacts::reachable`] were
-/// possible. The caller checks those changes, adds the results, and calls this again until none is missing.
-pub fn possible_moves(request: &PlanRequest<'_>) -> Vec<Move> {
-    crate::planning::possible_moves(request)
-}
-
 /// The decisions on the new labels of unnamed objects, which follow from their users.
 #[derive(Debug)]
 pub struct LabelDecisions {
@@ -56,16 +49,6 @@ pub struct LabelDecisions {
     pub doubts: Vec<Diagnostic>,
     /// The secrets that move to a new label, each with the error that is due if another source uses it.
     pub moved_secrets: BTreeMap<RowId, Diagnostic>,
-}
-
-/// Decides the new labels ahead of the plan, for a caller that will hide some of the users from the planner.
-pub fn decide_new_labels(request: &PlanRequest<'_>) -> LabelDecisions {
-    crate::planning::decide_new_labels(request)
-}
-
-/// The row of each declared resource, in the order of the stacks and their resources, as an index into the request's.
-pub fn matched_rows(request: &PlanRequest<'_>) -> Vec<Option<usize>> {
-    crate::planning::matched_rows(request)
 }
 
 /// Resolves a reference to a row from the state alone; `None` if the value is secret or not stored.

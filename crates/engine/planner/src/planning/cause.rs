@@ -15,11 +15,6 @@ use formwork_core_model::{
 /// plan's size from growing quadratically with a long chain of resources.
 const MAX_INHERITED: usize = 4;
 
-/// One link of a cause.
-pub(crate) fn link(text: impl Into<String>, place: Option<SourceRange>) -> CauseLink {
-    CauseLink::new(text, place)
-}
-
 /// The source location of a resource's declaration.
 pub(crate) fn declaration_place(index: &RequestIndex<'_>, resource: &ResourceDesired) -> Option<SourceRange> {
     // A resource that was rebuilt from its row is not in the source.
@@ -73,7 +68,10 @@ pub(crate) fn cause_about(index: &RequestIndex<'_>, resource: &ResourceDesired, 
 
 /// The links of the changes that only the state records.
 pub(crate) fn setting_links(amendments: Vec<String>, place: Option<&SourceRange>) -> Vec<CauseLink> {
-    amendments.into_iter().map(|text| link(text, place.cloned()).with_kind(CauseKind::Setting)).collect()
+    amendments
+        .into_iter()
+        .map(|text| CauseLink::new(text, place.cloned()).with_kind(CauseKind::Setting))
+        .collect()
 }
 
 impl PlanDraft<'_, '_> {
@@ -83,11 +81,15 @@ impl PlanDraft<'_, '_> {
         let mut links = Vec::with_capacity(patch.len());
         // A group's run saves what it did, so its outcome is known even if it failed.
         if case.node.is_group() && (case.is_unready() || case.certainty() == Certainty::Uncertain) {
-            links.push(link(format!("the last apply of `{label}` failed or was interrupted"), None));
+            links
+                .push(CauseLink::new(format!("the last apply of `{label}` failed or was interrupted"), None));
         } else if case.is_unready() {
-            links.push(link(format!("`{label}` was not ready when the last apply ended"), None));
+            links.push(CauseLink::new(format!("`{label}` was not ready when the last apply ended"), None));
         } else if case.certainty() == Certainty::Uncertain {
-            links.push(link(format!("the outcome of the last update of `{label}` is not known"), None));
+            links.push(CauseLink::new(
+                format!("the outcome of the last update of `{label}` is not known"),
+                None,
+            ));
         }
         let mut inherited = Vec::new();
         for operation in patch {
@@ -130,7 +132,7 @@ impl PlanDraft<'_, '_> {
                 } else {
                     (CauseKind::Property, format!("`{label}.{name}` changed"))
                 };
-            links.push(link(text, operation.place.clone()).with_kind(kind));
+            links.push(CauseLink::new(text, operation.place.clone()).with_kind(kind));
         }
         links.extend(inherited);
         links

@@ -24,27 +24,13 @@ impl Lifted for InputLeaf {
     }
 }
 
-/// The plaintexts of the secrets in a plan's inputs, one slot for each distinct secret. Slots are named after
-/// the digest, so that they cannot collide with those that a row keeps from an earlier plan.
-#[derive(Default)]
-pub(crate) struct Slots {
-    pub(crate) secrets: SecretSlots,
-}
-
-impl Slots {
-    /// Stores a secret's plaintext, unless it is there already, and returns its slot.
-    pub(crate) fn keep(&mut self, digest: Digest, plaintext: impl FnOnce() -> Secret<Json>) -> SlotId {
-        let slot = SlotId::new(digest.short());
-        self.secrets.entry(slot.clone()).or_insert_with(plaintext);
-        slot
-    }
-}
-
 /// Converts the expressions of one stack to inputs.
 pub(crate) struct Binder<'r, 'a> {
     pub(crate) index: &'r RequestIndex<'a>,
     pub(crate) stack: usize,
-    pub(crate) slots: &'r mut Slots,
+    /// The plaintexts of the secrets in a plan's inputs, one slot for each distinct secret. Slots are named after
+    /// the digest, so that they cannot collide with those that a row keeps from an earlier plan.
+    pub(crate) slots: &'r mut SecretSlots,
     /// The properties that were last sent, for values that are kept.
     pub(crate) previous: Option<&'a Stored>,
     /// The source of kept values that are secret.
@@ -146,7 +132,9 @@ impl Binder<'_, '_> {
     /// Stores a secret, and returns its slot and digest.
     fn slot(&mut self, value: &Json) -> (SlotId, Digest) {
         let digest = digest_of(self.index.request.key, value);
-        (self.slots.keep(digest, || Secret::new(value.clone())), digest)
+        let slot = SlotId::new(digest.short());
+        self.slots.entry(slot.clone()).or_insert_with(|| Secret::new(value.clone()));
+        (slot, digest)
     }
 
     /// Binds a reference to its row. This is done even if the value is known, so that the step uses the value

@@ -93,7 +93,7 @@ pub(crate) fn make(
     Ok(PlanOutput {
         needed_drift: index.needed_drift(&plan),
         plan,
-        secrets: slots.secrets,
+        secrets: slots,
         attachments: provider_round.attachments(),
         warnings: found,
         findings: provider_round.plugin_findings(),

@@ -51,8 +51,9 @@ enum RowKey {
 /// The rows that a declaration may take over without an alias that names their stack.
 type Candidates = FxHashMap<(TypeName, RowKey), Vec<usize>>;
 
-/// See [`crate::possible_moves`].
-pub(crate) fn possible_moves(request: &PlanRequest<'_>) -> Vec<Move> {
+/// The moves that the plan would contain if every target change missing from [`reachable`](crate::MoveFacts::reachable) were
+/// possible. The caller checks those changes, adds the results, and calls this again until none is missing.
+pub fn possible_moves(request: &PlanRequest<'_>) -> Vec<Move> {
     let index = RequestIndex::assuming(request, UncheckedMove::Possible, &mut Diagnostics::default());
     let moves = index.nodes.iter().filter_map(|node| {
         let at = node.row?;
@@ -69,8 +70,8 @@ pub(crate) fn possible_moves(request: &PlanRequest<'_>) -> Vec<Move> {
     moves.collect()
 }
 
-/// See [`crate::matched_rows`].
-pub(crate) fn matched_rows(request: &PlanRequest<'_>) -> Vec<Option<usize>> {
+/// The row of each declared resource, in the order of the stacks and their resources, as an index into the request's.
+pub fn matched_rows(request: &PlanRequest<'_>) -> Vec<Option<usize>> {
     let index = RequestIndex::new(request, &mut Diagnostics::default());
     index.nodes.iter().map(|node| node.row).collect()
 }

@@ -1,17 +1,18 @@
 //! The stacks of a plan, with their outputs and metadata.
 
-use super::inputs::{Binder, Slots};
+use super::inputs::Binder;
 use super::links::{explain_undeclared, missing_in_stack, several, target_text};
 use super::request_index::{Referent, RequestIndex};
 use super::resolve::{SecretSource, is_never_reported};
 use crate::graph::unknown_reference;
 use formwork_core_model::{
-    Diagnostic, Diagnostics, ErrorCode, Expr, Inputs, Path, PlannedStack, Ref, Visibility, references_in,
+    Diagnostic, Diagnostics, ErrorCode, Expr, Inputs, Path, PlannedStack, Ref, SecretSlots, Visibility,
+    references_in,
 };
 use indexmap::IndexMap;
 
 /// The stacks in id order, with their outputs and metadata.
-pub(super) fn planned_stacks(index: &RequestIndex<'_>, slots: &mut Slots) -> Vec<PlannedStack> {
+pub(super) fn planned_stacks(index: &RequestIndex<'_>, slots: &mut SecretSlots) -> Vec<PlannedStack> {
     let mut stacks: Vec<PlannedStack> = Vec::with_capacity(index.request.desired.stacks.len());
     for (at, stack) in index.request.desired.stacks.iter().enumerate() {
         let mut bind = |expr: &Expr| -> Inputs {

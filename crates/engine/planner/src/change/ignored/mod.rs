@@ -176,22 +176,7 @@ impl IgnoredChanges {
 
     /// Properties with the live values at the ignored paths. Values that the read does not show stay as they are. Those
     /// that it shows only as a digest are also returned.
-    pub fn with_live(
-        &self,
-        schema: &Schema,
-        properties: &Stored,
-        live: &Stored,
-    ) -> (Stored, Vec<(Path, Digest)>) {
-        self.merged(schema, properties, live)
-    }
-
-    /// Like [`with_live`](Self::with_live), for planned properties.
-    pub fn planned_with_live(&self, schema: &Schema, properties: &Planned, live: &Stored) -> Planned {
-        self.merged(schema, properties, live).0
-    }
-
-    /// Puts the live values at the ignored paths. Also returns the values that the read shows only as digests.
-    fn merged<L: ComparableLeaf>(
+    pub fn with_live<L: ComparableLeaf>(
         &self,
         schema: &Schema,
         properties: &Tree<L>,
@@ -209,6 +194,11 @@ impl IgnoredChanges {
             }
         }
         (edited(properties, edits), merge.concealed)
+    }
+
+    /// Like [`with_live`](Self::with_live), for planned properties.
+    pub fn planned_with_live(&self, schema: &Schema, properties: &Planned, live: &Stored) -> Planned {
+        self.with_live(schema, properties, live).0
     }
 
     /// The paths of the ignored values.

@@ -48,8 +48,8 @@ struct Fit {
     is_equal: bool,
 }
 
-/// See [`crate::decide_new_labels`].
-pub(crate) fn decide_new_labels(request: &PlanRequest<'_>) -> LabelDecisions {
+/// Decides the new labels ahead of the plan, for a caller that will hide some of the users from the planner.
+pub fn decide_new_labels(request: &PlanRequest<'_>) -> LabelDecisions {
     let index = RequestIndex::assuming(request, UncheckedMove::Possible, &mut Diagnostics::default());
     let mut aliases = vec![None; index.nodes.len()];
     let mut moved_secrets = BTreeMap::new();

@@ -4,7 +4,6 @@
 mod delete_order;
 mod gained_policies;
 
-use super::cause::link;
 use super::draft::PlanDraft;
 use super::request_index::{ReadResult, RequestIndex};
 use super::safeguards::UndeclaredPolicies;
@@ -13,8 +12,8 @@ use crate::planning::cause::declaration_place;
 use crate::planning::draft::{CleanupDraft, row_step};
 use formwork_core_model::generator::is_generator;
 use formwork_core_model::{
-    Action, Cause, Condition, DeletionPolicy, Diagnostic, Diagnostics, ErrorCode, Guard, NativeId, Object,
-    OpenIntent, OperationKind, Patch, Path, Row, Step, StepId, Subject, TargetRev, TypeName,
+    Action, Cause, CauseLink, Condition, DeletionPolicy, Diagnostic, Diagnostics, ErrorCode, Guard, NativeId,
+    Object, OpenIntent, OperationKind, Patch, Path, Row, Step, StepId, Subject, TargetRev, TypeName,
 };
 use rustc_hash::FxHashMap;
 
@@ -201,7 +200,7 @@ impl RemovalPlanner<'_, '_, '_> {
         if policy != DeletionPolicy::Retain || !self.is_destroyed(row) {
             step.cause = self.removal_cause(row);
         }
-        step.cause.0.insert(0, link(format!("`{}` {why}", row.label), None));
+        step.cause.0.insert(0, CauseLink::new(format!("`{}` {why}", row.label), None));
         step
     }
 

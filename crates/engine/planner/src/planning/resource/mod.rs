@@ -17,7 +17,7 @@ use super::checks::Checks;
 use super::consult::ProviderRound;
 use super::draft::{NativeIdEffect, PlanDraft};
 use super::in_the_way::Obstacles;
-use super::inputs::{Binder, Slots};
+use super::inputs::Binder;
 use super::request_index::{ReadResult, RequestIndex, is_tombstone};
 use super::requested::is_requested;
 use super::resolve::{Resolver, SecretSource};
@@ -26,7 +26,7 @@ use crate::change::DeclaredProperties;
 use formwork_core_model::target::is_target;
 use formwork_core_model::{
     Action, CauseKind, DeletionPolicy, Diagnostics, Guard, Inputs, Object, OnFailure, Patch, PatchOp, Path,
-    Planned, RecordedValues, Row, Step, Stored, TargetName, Undo,
+    Planned, RecordedValues, Row, SecretSlots, Step, Stored, TargetName, Undo,
 };
 use std::collections::BTreeMap;
 
@@ -37,7 +37,7 @@ pub(super) struct ResourcePlanner<'p, 'w, 'a> {
     provider_round: &'p mut ProviderRound<'w, 'a>,
     /// The errors and warnings so far.
     found: &'p mut Diagnostics,
-    slots: Slots,
+    slots: SecretSlots,
     obstacles: Obstacles,
     /// The declared resource that adopts each object.
     adopted: BTreeMap<ImportKey, u32>,
@@ -55,14 +55,14 @@ impl<'p, 'w, 'a> ResourcePlanner<'p, 'w, 'a> {
             draft,
             provider_round,
             found,
-            slots: Slots::default(),
+            slots: SecretSlots::default(),
             obstacles: Obstacles::from_index(index),
             adopted: BTreeMap::new(),
         }
     }
 
     /// Plans each resource after its dependencies, so that their outcomes are known. Returns the secrets of their inputs.
-    pub(super) fn plan_all(mut self) -> Slots {
+    pub(super) fn plan_all(mut self) -> SecretSlots {
         for &node in &self.draft.links.order {
             self.plan_resource(node);
             if let Some(step) = self.draft.last_step(node) {

@@ -3,15 +3,16 @@
 use super::{PendingChange, ResourcePlanner, kept_paths, settled_patch};
 use crate::change::{ChangeDecision, decide};
 use crate::planning::case::DeclaredResource;
-use crate::planning::cause::{declaration_place, link};
+use crate::planning::cause::declaration_place;
 use crate::planning::draft::{CleanupDraft, NativeIdEffect, row_step};
 use crate::planning::request_index::Referent;
 use crate::planning::requested::is_requested;
 use crate::planning::resolve::{SecretSource, unavailable};
 use crate::planning::tiers::text_at;
 use formwork_core_model::{
-    Action, Cause, CauseKind, Certainty, Condition, DeletionPolicy, Diagnostic, ErrorCode, Guard, LookupRule,
-    NativeId, Object, PatchOp, Path, Planned, ReplaceOrder, Row, Step, StepId, Stored, references_in,
+    Action, Cause, CauseKind, CauseLink, Certainty, Condition, DeletionPolicy, Diagnostic, ErrorCode, Guard,
+    LookupRule, NativeId, Object, PatchOp, Path, Planned, ReplaceOrder, Row, Step, StepId, Stored,
+    references_in,
 };
 
 impl<'a> ResourcePlanner<'_, '_, 'a> {
@@ -120,7 +121,7 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
         self.draft.locate(resource, &mut patch);
         let mut cause = self.replace_cause(case, &patch, &when, why);
         if policy != resource.deletion_policy {
-            cause.0.push(link(
+            cause.0.push(CauseLink::new(
                 format!("the old object of `{}` stays, since it is retained", resource.label),
                 None,
             ));
@@ -261,7 +262,7 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
         let when = Condition::Collided(first);
         let mut cause = again.cause.clone();
         let text = format!("a new `{}` exists already while the old one does", case.resource().label);
-        cause.0.insert(0, link(text, again.place.clone()));
+        cause.0.insert(0, CauseLink::new(text, again.place.clone()));
         let deleted = self.delete_replaced(case, row, object, when.clone(), cause, &[first]);
         again.after_steps.extend([first, deleted]);
         again.when = when;
@@ -316,13 +317,14 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
             return Cause::new(text, place);
         }
         let first = if *when == Condition::Always {
-            link(format!("`{label}` must be replaced"), place.clone()).with_kind(CauseKind::Replacement)
+            CauseLink::new(format!("`{label}` must be replaced"), place.clone())
+                .with_kind(CauseKind::Replacement)
         } else {
-            link(format!("`{label}` must be replaced if what it refers to changes"), place.clone())
+            CauseLink::new(format!("`{label}` must be replaced if what it refers to changes"), place.clone())
         };
         let mut links = vec![first];
         if case.certainty() == Certainty::Tainted {
-            links.push(link(format!("creating `{label}` failed half-way"), place));
+            links.push(CauseLink::new(format!("creating `{label}` failed half-way"), place));
         } else {
             links.extend(self.draft.change_links(case, patch));
         }
@@ -368,8 +370,8 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
         let cause = self.draft.steps[step.index()].cause.0.iter().take(2).cloned();
         let place = declaration_place(self.index, resource);
         let first = match native_id {
-            Some(_) => link(format!("`{}` is replaced", resource.label), place),
-            None => link(format!("updating `{}` may replace it", resource.label), place),
+            Some(_) => CauseLink::new(format!("`{}` is replaced", resource.label), place),
+            None => CauseLink::new(format!("updating `{}` may replace it", resource.label), place),
         };
         let cause = Cause(std::iter::once(first).chain(cause).collect());
         let cleanup = CleanupDraft::new(row, object, policy, cause);
