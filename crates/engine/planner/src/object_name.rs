@@ -3,7 +3,9 @@
 //!
 //! The *native id* is the provider's id of an object. A place key, such as a region, says only where an object is.
 
-use formwork_core_model::{Json, LookupRule, Object, Path, Stored, StoredLeaf, TypeRules, canonical};
+use formwork_core_model::{
+    Json, LookupRule, Object, Path, Stored, StoredLeaf, TypeCapabilities, TypeRules, canonical,
+};
 use formwork_rules::{ends_id, is_in_id, is_place_key, without_id_suffix};
 
 /// The member of an identity with the account of the target.
@@ -26,7 +28,7 @@ impl ObjectName {
     pub fn from_object(rules: &dyn TypeRules, object: &Object) -> Option<Self> {
         let id = object.native_id.as_str();
         // Use the unique properties that the type declares. Otherwise infer the naming properties from the id.
-        let (mut paths, is_unique) = match (unique_paths(rules), without_id_suffix(id)) {
+        let (mut paths, is_unique) = match (unique_paths(rules.capabilities()), without_id_suffix(id)) {
             (unique @ [_, ..], _) => (unique.to_vec(), true),
             _ if !rules.abilities().plans => (identifying(rules, object)?, true),
             (_, Some(id)) => {
@@ -49,8 +51,8 @@ impl ObjectName {
 }
 
 /// The properties that no two objects of a type share.
-pub(crate) fn unique_paths(rules: &dyn TypeRules) -> &[Path] {
-    match &rules.capabilities().lookup {
+pub(crate) fn unique_paths(capabilities: &TypeCapabilities) -> &[Path] {
+    match &capabilities.lookup {
         LookupRule::ByNativeId(path) => std::slice::from_ref(path),
         LookupRule::ByUnique(paths) => paths,
         LookupRule::Token | LookupRule::None => &[],

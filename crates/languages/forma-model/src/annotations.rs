@@ -73,11 +73,10 @@ impl Annotations {
             let is_public = || schema.is_some_and(|schema| !is_private(schema, path));
             let form = match leaf {
                 ExprLeaf::Once(_) => Form::SetOnce,
-                ExprLeaf::Template(parts) if is_public() && parts.iter().all(is_clear) => {
-                    Form::Embed(frames::template(parts))
-                }
-                ExprLeaf::Formula(formula, operands) if is_public() && operands.iter().all(is_clear) => {
-                    Form::Embed(frames::formula(formula, operands))
+                _ if is_public()
+                    && let Some(text) = clear_text(leaf) =>
+                {
+                    Form::Embed(text)
                 }
                 _ => return,
             };
@@ -103,14 +102,7 @@ impl Annotations {
 
     /// Removes the text of each string with references that a declaration, rebuilt from a row, has made secret since.
     pub fn drop_secret_texts(resource: &mut ResourceDesired) {
-        let mut public = Vec::new();
-        resource.properties.for_each_leaf(&mut |_, leaf| match leaf {
-            ExprLeaf::Template(parts) if parts.iter().all(is_clear) => public.push(frames::template(parts)),
-            ExprLeaf::Formula(formula, operands) if operands.iter().all(is_clear) => {
-                public.push(frames::formula(formula, operands));
-            }
-            _ => {}
-        });
+        let public: Vec<String> = resource.properties.leaves().filter_map(clear_text).collect();
         let mut annotations = Self::from_metadata(&resource.metadata);
         annotations.values.retain(|(_, form)| !matches!(form, Form::Embed(text) if !public.contains(text)));
         let lifecycle = resource.metadata.lifecycle().clone();
@@ -147,6 +139,16 @@ fn is_clear(part: &Part) -> bool {
         Part::Text(_) => true,
         Part::Ref(reference) => reference.visibility == Visibility::Clear,
         Part::Secret(_) => false,
+    }
+}
+
+/// The wire form of a template or a formula that has no secret part.
+fn clear_text(leaf: &ExprLeaf) -> Option<String> {
+    match leaf {
+        _ if !leaf.parts().iter().all(is_clear) => None,
+        ExprLeaf::Template(parts) => Some(frames::template(parts)),
+        ExprLeaf::Formula(formula, operands) => Some(frames::formula(formula, operands)),
+        _ => None,
     }
 }
 

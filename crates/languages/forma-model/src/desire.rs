@@ -4,9 +4,9 @@ use crate::Annotations;
 use crate::forma::{Forma, Resource, Target};
 use formwork_core_model::group::is_group;
 use formwork_core_model::{
-    Catalog, DeletionPolicy, Desired, Expr, ExprLeaf, GainedSafeguard, Json, Lifecycle, Matching, Mode,
-    OnFailure, Ownership, Path, PlanOverrides, ProjectId, ResourceDesired, Secret, StackDesired, StackId,
-    StackKey, TARGET_STACK, TARGET_TYPE, sha256_hex, target_stack,
+    Catalog, DeletionPolicy, Desired, Expr, ExprLeaf, Json, Lifecycle, Matching, Mode, OnFailure, Ownership,
+    Path, PlanOverrides, ProjectId, ResourceDesired, Secret, StackDesired, StackId, StackKey, TARGET_STACK,
+    TARGET_TYPE, sha256_hex, target_stack,
 };
 use indexmap::IndexMap;
 use std::collections::BTreeMap;
@@ -60,19 +60,17 @@ pub fn desired(forma: &Forma, request: &DesireRequest<'_>) -> Desired {
         ..resource_desired(resource, request.catalog)
     };
     let reconciles = request.mode == Mode::Reconcile;
-    let stack = |(label, resources): (&str, Vec<&Resource>)| StackDesired {
-        id: stack_id(request.project, label),
-        key: StackKey::new(request.project.clone(), label),
-        mode: request.mode,
-        ownership: if reconciles { Ownership::Full } else { Ownership::Additive },
-        // A patch matches a resource on any target. In a reconcile, another target means another resource.
-        matching: if reconciles { Matching::TypeLabelTarget } else { Matching::TypeLabel },
-        on_failure: request.on_failure,
-        resources: resources.into_iter().map(declaration).collect(),
-        outputs: IndexMap::new(),
-        metadata: None,
-        gained: GainedSafeguard::default(),
-        deleted_first: Vec::new(),
+    let ownership = if reconciles { Ownership::Full } else { Ownership::Additive };
+    // A patch matches a resource on any target. In a reconcile, another target means another resource.
+    let matching = if reconciles { Matching::TypeLabelTarget } else { Matching::TypeLabel };
+    let stack = |(label, resources): (&str, Vec<&Resource>)| {
+        let key = StackKey::new(request.project.clone(), label);
+        StackDesired {
+            mode: request.mode,
+            on_failure: request.on_failure,
+            resources: resources.into_iter().map(declaration).collect(),
+            ..StackDesired::nothing(stack_id(request.project, label), key, ownership, matching)
+        }
     };
     let mut stacks: Vec<StackDesired> = stacks.into_iter().map(stack).collect();
     if !forma.targets.is_empty() {
@@ -85,18 +83,12 @@ pub fn desired(forma: &Forma, request: &DesireRequest<'_>) -> Desired {
 fn targets(forma: &Forma, request: &DesireRequest<'_>) -> StackDesired {
     let mut targets: Vec<&Target> = forma.targets.iter().collect();
     targets.sort_by_key(|target| &target.label);
+    let key = StackKey::new(request.project.clone(), TARGET_STACK);
     StackDesired {
-        id: target_stack(request.project),
-        key: StackKey::new(request.project.clone(), TARGET_STACK),
         mode: Mode::Patch,
-        ownership: Ownership::Full,
-        matching: Matching::TypeLabel,
         on_failure: request.on_failure,
         resources: targets.into_iter().map(|target| target_desired(target, request.catalog)).collect(),
-        outputs: IndexMap::new(),
-        metadata: None,
-        gained: GainedSafeguard::default(),
-        deleted_first: Vec::new(),
+        ..StackDesired::nothing(target_stack(request.project), key, Ownership::Full, Matching::TypeLabel)
     }
 }
 

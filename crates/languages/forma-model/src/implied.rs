@@ -31,11 +31,7 @@ pub fn secret(value: Expr) -> Expr {
             let operands = operands.into_iter().map(references::secret_part).collect();
             Expr::Leaf(crate::literals::sealed_formula(&formula, operands))
         }
-        Expr::Leaf(leaf) => Expr::Leaf(leaf),
-        Expr::Array(items) => Expr::array(items.into_iter().map(secret).collect()),
-        Expr::Object(members) => {
-            Expr::object(members.into_iter().map(|(key, member)| (key, secret(member))).collect())
-        }
+        other => children(other, &|_, child| secret(child)),
     }
 }
 

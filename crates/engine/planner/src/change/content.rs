@@ -67,7 +67,7 @@ impl<'a> ContentChange<'a> {
     /// Whether a step would lose the live content. It does not if it declares the live checksum.
     pub fn is_lost_by(&self, step: &Step) -> bool {
         let declared = step.after.as_ref().map_or_else(|| self.object.sent.masked(), Planned::masked);
-        let patch = if let Patch::Final(patch) = &step.patch { patch.as_slice() } else { &[] };
+        let patch = step.patch_operations();
         let is_live = |path: Path| {
             let planned = patch.iter().find(|change| change.path == path);
             let value = planned.and_then(|change| change.after.as_ref()?.as_plain());

@@ -7,7 +7,8 @@ use super::ignored::IgnoredChanges;
 use super::view::View;
 use formwork_core_model::reserved::TARGET_ADDRESS;
 use formwork_core_model::{
-    Json, Lifecycle, OMITTED_SECRETS, Object, Segment, Stored, StoredLeaf, canonical_bytes, same, sha256_hex,
+    Json, Lifecycle, OMITTED_SECRETS, Object, Segment, Stored, StoredLeaf, canonical_bytes, is_digest, same,
+    sha256_hex,
 };
 
 /// The fingerprint for such an object's guard. It covers the observed values of the properties that were
@@ -154,11 +155,6 @@ pub(super) fn elements<'j>(values: &[&'j Json]) -> Vec<&'j Json> {
 /// The member `name` of each of the values, and of each element of those that are arrays.
 pub(super) fn members_named<'j>(values: &[&'j Json], name: &str) -> Vec<&'j Json> {
     elements(values).into_iter().filter_map(|value| value.get(name)).collect()
-}
-
-/// Whether a value is the comparable form of a secret: an object with its digest.
-pub(super) fn is_digest(value: &Json) -> bool {
-    value.get("\u{0}digest").is_some()
 }
 
 /// Whether a value is null or its type's zero value: `false`, 0, or an empty string, array or object.

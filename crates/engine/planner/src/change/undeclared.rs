@@ -5,7 +5,7 @@
 
 use super::baseline::{baseline_in, is_attempted, is_equivalent, with_created};
 use super::changed_secrets::changed_inner_secrets;
-use super::declared::{elements, is_digest, members_named, without_ignored};
+use super::declared::{elements, members_named, without_ignored};
 use super::ignored::IgnoredChanges;
 use super::ignored::co_owned::without_foreign;
 use super::omitted::appeared;
@@ -15,7 +15,7 @@ use formwork_core_model::group::{RESOURCES, inner_path, type_in};
 use formwork_core_model::reserved::{DECLARED_ATTRIBUTES, UNWATCHED};
 use formwork_core_model::{
     Certainty, Json, NestedHints, NestedKey, Object, Path, PluginHints, PropertySchema, Row, Schema, Segment,
-    Stored, TypeCapabilities, mask, omits_secret,
+    Stored, TypeCapabilities, is_digest, mask, omits_secret,
 };
 use std::borrow::Cow;
 use std::collections::BTreeSet;

@@ -13,9 +13,7 @@ use formwork_core_model::group::{GroupChanges, RESOURCES, inner_path};
 use formwork_core_model::reserved::{
     ADDED, ATTEMPTED, BASELINE, CHANGED_SOURCES, DECLARED_ATTRIBUTES, UNWATCHED,
 };
-use formwork_core_model::{
-    Action, Certainty, Json, OMITTED_SECRETS, Object, Patch, Path, Segment, Step, Stored,
-};
+use formwork_core_model::{Action, Certainty, Json, OMITTED_SECRETS, Object, Path, Segment, Step, Stored};
 
 /// Keeps the baseline of the values that a step has left alone. `has_written` is whether it has called the provider.
 pub fn keep_baseline(
@@ -133,7 +131,7 @@ impl StepResult<'_> {
     /// Whether the declaration, the step's patch or an unfinished earlier write is responsible for the value at a path.
     fn is_set_by_step(&self, path: &Path) -> bool {
         let Self { rules, step, earlier, result, .. } = *self;
-        let is_patched = matches!(&step.patch, Patch::Final(patch) if patch.iter().any(|change| overlap(&change.path, path)));
+        let is_patched = step.patch_operations().iter().any(|change| overlap(&change.path, path));
         let is_certain = earlier.certainty == Certainty::Certain;
         let Some((address, [Segment::Key(name), ..])) = inner_path(path).filter(|_| rules.is_group) else {
             let [old, new] =

@@ -15,7 +15,7 @@ use super::resource::ResourcePlanner;
 use super::safeguards::UndeclaredPolicies;
 use super::shifted_list::ShiftedLists;
 use crate::opinion::{Opinions, Question};
-use formwork_core_model::{Action, Diagnostic, Diagnostics, ErrorCode, Matching, Patch};
+use formwork_core_model::{Action, Diagnostic, Diagnostics, ErrorCode, Matching};
 use rustc_hash::FxHashSet;
 
 /// A declaration that the names have parted from the row with its label.
@@ -137,8 +137,7 @@ pub(super) fn reject_possible_renames(
     for separation in guessed {
         let Some(outcome) = draft.planned_outcomes[separation.node] else { continue };
         let step = &draft.steps[outcome.step.index()];
-        let is_rejected =
-            matches!(&step.patch, Patch::Final(patch) if patch.iter().any(|change| change.immutable));
+        let is_rejected = step.patch_operations().iter().any(|change| change.immutable);
         if step.action == Action::Update && !is_rejected {
             found.push(index.ambiguous_separation(separation));
         }

@@ -333,7 +333,11 @@ impl<'a> RequestIndex<'a> {
     /// Whether a row could be the declared object: no identifying or create-only property differs. Only
     /// scalars are compared, because equal collections can be written in several ways.
     fn agrees(&self, node: usize, rules: &dyn TypeRules, row: usize) -> bool {
-        self.agrees_at(node, row, create_only_paths(rules).chain(unique_paths(rules).iter().cloned()))
+        self.agrees_at(
+            node,
+            row,
+            create_only_paths(rules).chain(unique_paths(rules.capabilities()).iter().cloned()),
+        )
     }
 
     /// Whether no scalar at these paths is known to differ between a declaration and a row. A reference to a
@@ -417,5 +421,5 @@ fn sent(row: &Row) -> Option<&Stored> {
 
 /// The key of an object with these values; none if one is not known or none is set.
 fn unique_key(rules: &dyn TypeRules, value: impl Fn(&Path) -> Option<Json>) -> Option<RowKey> {
-    ObjectName::values_at(unique_paths(rules), value).map(RowKey::Unique)
+    ObjectName::values_at(unique_paths(rules.capabilities()), value).map(RowKey::Unique)
 }

@@ -89,7 +89,10 @@ impl<'w, 'a> ShiftedLists<'w, 'a> {
         let rules = self.index.kind(self.index.nodes[node].kind).rules.as_deref();
         let Some(rules) = rules else { return true };
         let Some(object) = &self.index.request.rows[row].current else { return true };
-        let name = self.index.name_of(row).map_or_else(|| unique_paths(rules).to_vec(), |name| name.paths);
+        let name = self
+            .index
+            .name_of(row)
+            .map_or_else(|| unique_paths(rules.capabilities()).to_vec(), |name| name.paths);
         let paths = rules.schema().properties.keys().map(|key| Path::of([key]));
         paths.filter(|path| name.iter().all(|part| !path.contains(part))).all(|path| {
             let MatchValue::Known(declared) = self.index.declared(node, &path) else { return true };

@@ -17,7 +17,7 @@ pub struct SchemaDiff {
 }
 
 /// The differences in one type. The fields inside an added or removed object are not listed separately.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct TypeDiff {
     /// The type.
     #[serde(rename = "type")]
@@ -108,18 +108,7 @@ impl TypeDiff {
             changed: changed.collect(),
             renamed,
         };
-        (diff != Self { type_name: diff.type_name.clone(), ..Self::none() }).then_some(diff)
-    }
-
-    /// A diff without a type name and without differences.
-    fn none() -> Self {
-        Self {
-            type_name: String::new(),
-            added: Vec::new(),
-            removed: Vec::new(),
-            renamed: Vec::new(),
-            changed: Vec::new(),
-        }
+        (diff != Self { type_name: diff.type_name.clone(), ..Self::default() }).then_some(diff)
     }
 }
 

@@ -67,9 +67,7 @@ impl PlanDraft<'_, '_> {
         let step = &self.steps
             [self.planned_outcomes[source as usize].filter(|outcome| outcome.settled)?.step.index()];
         let earlier = self.index.request.rows[self.index.node(source).row?].current.as_ref()?;
-        let has_same_arguments = step.after.as_ref().is_none_or(|arguments| {
-            arguments.comparable().is_some_and(|arguments| same(&arguments, &earlier.sent.comparable()))
-        });
+        let has_same_arguments = step.after.is_none() || step.declares_as_sent(earlier) == Some(true);
         let is_renewed = self.index.node(source).abilities.data_source
             && (&declared.to, &declared.path, &declared.json)
                 == (&reference.to, &reference.path, &reference.json)

@@ -9,7 +9,7 @@ use crate::planning::request_index::{Referent, RequestIndex};
 use crate::planning::resolve::from_state;
 use formwork_core_model::setting_names::{ACCOUNT_NAMES, OBJECT_NAMES};
 use formwork_core_model::{
-    DeletionPolicy, Expr, ExprLeaf, Path, Planned, PlannedLeaf, Row, Segment, Stored, StoredLeaf, group, same,
+    DeletionPolicy, Expr, ExprLeaf, Path, Planned, PlannedLeaf, Row, Segment, Stored, StoredLeaf, same,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -259,10 +259,10 @@ fn is_renamed(index: &RequestIndex<'_>, user: Pair) -> bool {
     let declared = &index.nodes[user.node].resource.properties;
     let object = index.request.rows[user.row].current.as_ref();
     let node = &index.nodes[user.node];
-    let is_group = group::is_group(&node.resource.type_name, node.abilities);
+
     let has_other_owner = object.is_some_and(|object| {
         !has_same_strings(declared, &object.sent, names_owner)
-            || is_group && !has_same_inputs(declared, &object.sent)
+            || node.is_group() && !has_same_inputs(declared, &object.sent)
     });
     (has_other_owner || index.names_another_object(user.node, user.row)) && !index.has_aliased_row(user.node)
 }

@@ -9,6 +9,7 @@ use crate::graph::{Csr, components, narrow, topological_order};
 use crate::planning::draft::CleanupDraft;
 use crate::planning::edges::reached_through;
 use formwork_core_model::{Json, OperationKind, Row, StackId, StepId, Stored, TargetRev};
+use formwork_secret::for_each_text;
 use rustc_hash::FxHashMap;
 use std::collections::BTreeSet;
 
@@ -240,13 +241,4 @@ fn mentions(value: &Json, id: &str) -> bool {
     let mut found = false;
     for_each_text(value, &mut |text| found |= text.contains(id));
     found
-}
-
-fn for_each_text(value: &Json, visit: &mut impl FnMut(&str)) {
-    match value {
-        Json::String(text) => visit(text),
-        Json::Array(items) => items.iter().for_each(|item| for_each_text(item, visit)),
-        Json::Object(members) => members.values().for_each(|member| for_each_text(member, visit)),
-        Json::Null | Json::Bool(_) | Json::Number(_) => {}
-    }
 }

@@ -2,6 +2,7 @@
 
 use super::{PendingChange, ResourcePlanner, kept_paths, settled_patch};
 use crate::change::{ChangeDecision, decide};
+use crate::object_name::unique_paths;
 use crate::planning::case::DeclaredResource;
 use crate::planning::cause::declaration_place;
 use crate::planning::draft::{CleanupDraft, NativeIdEffect, row_step};
@@ -399,11 +400,7 @@ fn takes_another_id(case: &DeclaredResource<'_, '_>, patch: &[PatchOp]) -> bool 
 /// Whether the new object would collide with the old one: the old one is retained, and its unique
 /// properties do not change.
 fn collides_with_retained(case: &DeclaredResource<'_, '_>, object: &Object, patch: &[PatchOp]) -> bool {
-    let unique = match &case.capabilities.lookup {
-        LookupRule::ByNativeId(path) => std::slice::from_ref(path),
-        LookupRule::ByUnique(paths) => paths,
-        LookupRule::Token | LookupRule::None => return false,
-    };
+    let unique = unique_paths(case.capabilities);
     let stays = |path: &Path| {
         object.sent.at(path).is_some()
             && !patch.iter().any(|change| change.path.contains(path) || path.contains(&change.path))

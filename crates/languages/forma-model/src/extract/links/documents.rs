@@ -4,7 +4,7 @@
 
 use super::{Linker, Referrer};
 use crate::extract::{Observed, ObservedLeaf, ObservedPart};
-use formwork_core_model::{Formula, Function, Json, Path, Term};
+use formwork_core_model::{Formula, Function, Json, Path, Term, depth};
 
 /// The deepest nesting of a document. A deeper one stays a string.
 const MAX_DEPTH: usize = 20;
@@ -34,14 +34,6 @@ pub(super) fn linked(
 
 fn encoded(function: Function, document: &Json) -> Option<Json> {
     Formula::new(Term::Call(function, vec![Term::Literal(document.clone())]))?.evaluate(&[]).ok()?
-}
-
-fn depth(value: &Json) -> usize {
-    match value {
-        Json::Array(items) => 1 + items.iter().map(depth).max().unwrap_or(0),
-        Json::Object(members) => 1 + members.values().map(depth).max().unwrap_or(0),
-        _ => 0,
-    }
 }
 
 /// The term of a value, whose references are appended to `operands`; `None` if it has a secret.
