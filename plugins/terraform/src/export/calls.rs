@@ -400,14 +400,11 @@ fn is_stated(declared: &Declaration) -> bool {
 
 /// A declaration with the values that were sent in place of its references.
 fn without_references(declared: &Declaration) -> Declaration {
-    let Ok(plain) = declared.try_map::<_, std::convert::Infallible>(&mut |_, leaf| {
-        Ok(Some(match leaf {
-            DeclaredLeaf::Computed(computation) => {
-                let secret = || Declaration::Leaf(DeclaredLeaf::Secret { value: None, digest: None });
-                computation.sent.clone().map_or_else(secret, Declaration::Plain)
-            }
-            DeclaredLeaf::Secret { .. } => Declaration::Leaf(leaf.clone()),
-        }))
-    });
-    plain.unwrap_or_default()
+    declared.map_leaves(|_, leaf| match leaf {
+        DeclaredLeaf::Computed(computation) => {
+            let secret = || Declaration::Leaf(DeclaredLeaf::Secret { value: None, digest: None });
+            computation.sent.clone().map_or_else(secret, Declaration::Plain)
+        }
+        DeclaredLeaf::Secret { .. } => Declaration::Leaf(leaf.clone()),
+    })
 }

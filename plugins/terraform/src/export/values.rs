@@ -432,10 +432,8 @@ fn variable_for(owner: &EnclosingBlock, slot: &Slot<'_>, value: Option<Json>, is
 /// The elements of a list. An object stands for a list with only itself.
 pub(super) fn elements<L: Clone>(declared: &Tree<L>) -> Option<Vec<Tree<L>>> {
     match declared {
-        Tree::Array(items) => Some(items.clone()),
-        Tree::Plain(Json::Array(items)) => Some(items.iter().cloned().map(Tree::Plain).collect()),
         Tree::Object(_) | Tree::Plain(Json::Object(_)) => Some(vec![declared.clone()]),
-        Tree::Plain(_) | Tree::Leaf(_) => None,
+        _ => declared.items(),
     }
 }
 

@@ -77,16 +77,10 @@ pub(super) fn lost_references(patch: &Expr, before: &Expr, sent: &Stored) -> Vec
 
 fn references(properties: &Expr) -> Vec<(Path, Ref)> {
     let mut found = Vec::new();
-    properties.for_each_leaf(&mut |path, leaf| match leaf {
-        ExprLeaf::Ref(reference) => found.push((path.clone(), reference.clone())),
-        ExprLeaf::Template(parts) | ExprLeaf::Formula(_, parts) => {
-            for part in parts {
-                if let Part::Ref(reference) = part {
-                    found.push((path.clone(), reference.clone()));
-                }
-            }
+    properties.for_each_leaf(&mut |path, leaf| {
+        if !matches!(leaf, ExprLeaf::Once(_)) {
+            found.extend(leaf.references().into_iter().map(|reference| (path.clone(), reference.clone())));
         }
-        ExprLeaf::Secret(_) | ExprLeaf::KeepPrevious | ExprLeaf::Once(_) => {}
     });
     found
 }

@@ -21,7 +21,6 @@ use formwork_services::error::ControlError;
 use formwork_services::types::catalog::TypeCatalog;
 use indexmap::IndexMap;
 use std::collections::{BTreeMap, HashMap};
-use std::convert::Infallible;
 use std::sync::Arc;
 
 /// The snapshot of a plan; `None` unless its request asks for reports.
@@ -228,13 +227,10 @@ fn removal(policy: DeletionPolicy) -> PlannedAction {
 }
 
 fn with_placeholders(planned: &Planned) -> Json {
-    let Ok(plain) = planned.try_map::<Infallible, Infallible>(&mut |_, leaf| {
-        Ok(Some(Tree::Plain(match leaf {
-            PlannedLeaf::Unknown { secret, .. } => report::unknown(*secret),
-            PlannedLeaf::Secret(_) | PlannedLeaf::Kept(_) => mask(),
-        })))
-    });
-    plain.and_then(Tree::into_plain).unwrap_or_default()
+    planned.to_json(&|leaf| match leaf {
+        PlannedLeaf::Unknown { secret, .. } => report::unknown(*secret),
+        PlannedLeaf::Secret(_) | PlannedLeaf::Kept(_) => mask(),
+    })
 }
 
 /// The positions and types of a snapshot's resources, by stack and label.
@@ -259,15 +255,14 @@ impl Positions {
 
     /// A declaration in a stack, with its references resolved.
     fn expression(&self, stack: &str, declared: &Expr) -> Expression {
-        let Ok(expression) = declared.try_map::<_, Infallible>(&mut |_, leaf| {
+        declared.map_leaves(|_, leaf| {
             if let ExprLeaf::Once(inner) = leaf {
-                return Ok(Some(self.expression(stack, inner)));
+                return self.expression(stack, inner);
             }
             let operands =
                 leaf.references().into_iter().filter_map(|reference| self.operand(stack, reference));
-            Ok(Some(Tree::Leaf(Operands(operands.collect()))))
-        });
-        expression.unwrap_or_default()
+            Tree::Leaf(Operands(operands.collect()))
+        })
     }
 
     fn operand(&self, own_stack: &str, reference: &Ref) -> Option<(usize, Path)> {

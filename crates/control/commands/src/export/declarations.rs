@@ -13,7 +13,6 @@ use formwork_forma_model::export::{Computation, Declaration, DeclaredLeaf, Refer
 use formwork_forma_model::extract::{Observed, ObservedLeaf};
 use formwork_planner::referred_operand;
 use std::collections::HashMap;
-use std::convert::Infallible;
 
 /// The rows and secrets by which the references of one stack are resolved.
 pub(super) struct ReferenceResolver {
@@ -66,57 +65,44 @@ impl ReferenceResolver {
     /// Converts properties leaf by leaf. `sent` is their stored form, which names the slot of each secret in
     /// `secrets`.
     fn of_sent(&self, properties: &Observed, sent: &Stored, secrets: &SecretSlots) -> Declaration {
-        let Ok(declaration) = properties.try_map::<_, Infallible>(&mut |path, leaf| {
-            Ok(Some(match leaf {
-                ObservedLeaf::Once(inner) => self.of_sent(inner, &sent.at(path).unwrap_or_default(), secrets),
-                ObservedLeaf::Secret => Declaration::Leaf(match sent.at(path) {
-                    Some(Stored::Leaf(StoredLeaf::Sealed { slot, digest })) => {
-                        DeclaredLeaf::Secret { value: secrets.get(&slot).cloned(), digest: Some(digest) }
-                    }
-                    Some(Stored::Leaf(other)) => DeclaredLeaf::Secret { value: None, digest: other.digest() },
-                    _ => DeclaredLeaf::Secret { value: None, digest: None },
-                }),
-                ObservedLeaf::Reference { to, gave } => {
-                    self.computed(Term::Operand(0), &[Part::Ref(to.clone())], gave.clone(), gave.is_none())
+        properties.map_leaves(|path, leaf| match leaf {
+            ObservedLeaf::Once(inner) => self.of_sent(inner, &sent.at(path).unwrap_or_default(), secrets),
+            ObservedLeaf::Secret => Declaration::Leaf(match sent.at(path) {
+                Some(Stored::Leaf(StoredLeaf::Sealed { slot, digest })) => {
+                    DeclaredLeaf::Secret { value: secrets.get(&slot).cloned(), digest: Some(digest) }
                 }
-                ObservedLeaf::Template { parts, gave } => {
-                    self.computed(joined(parts.len()), &declared_parts(parts), gave.clone(), gave.is_none())
-                }
-                ObservedLeaf::Formula { formula, parts, gave } => self.computed(
-                    formula.term().clone(),
-                    &declared_parts(parts),
-                    gave.clone(),
-                    gave.is_none(),
-                ),
-            }))
-        });
-        declaration.unwrap_or_default()
+                Some(Stored::Leaf(other)) => DeclaredLeaf::Secret { value: None, digest: other.digest() },
+                _ => DeclaredLeaf::Secret { value: None, digest: None },
+            }),
+            ObservedLeaf::Reference { to, gave } => {
+                self.computed(Term::Operand(0), &[Part::Ref(to.clone())], gave.clone(), gave.is_none())
+            }
+            ObservedLeaf::Template { parts, gave } => {
+                self.computed(joined(parts.len()), &declared_parts(parts), gave.clone(), gave.is_none())
+            }
+            ObservedLeaf::Formula { formula, parts, gave } => {
+                self.computed(formula.term().clone(), &declared_parts(parts), gave.clone(), gave.is_none())
+            }
+        })
     }
 
     /// An output. The literal parts of a secret text count as secret.
     pub(super) fn of_output(&self, value: &Expr, is_secret: bool) -> Declaration {
-        let Ok(declaration) = value.try_map::<_, Infallible>(&mut |_, leaf| {
-            Ok(Some(match leaf {
-                ExprLeaf::Ref(to) => {
-                    self.computed(Term::Operand(0), &[Part::Ref(to.clone())], None, is_secret)
-                }
-                ExprLeaf::Template(parts) => self.computed(joined(parts.len()), parts, None, is_secret),
-                ExprLeaf::Formula(formula, parts) => {
-                    let mut parts = parts.clone();
-                    let term = unsealed(formula.term().clone(), &mut parts);
-                    let term = if is_secret { with_secret_texts(term, &mut parts) } else { term };
-                    self.computed(term, &parts, None, is_secret)
-                }
-                ExprLeaf::Secret(secret) => {
-                    Declaration::Leaf(DeclaredLeaf::Secret { value: Some(secret.clone()), digest: None })
-                }
-                ExprLeaf::Once(inner) => self.of_output(inner, is_secret),
-                ExprLeaf::KeepPrevious => {
-                    Declaration::Leaf(DeclaredLeaf::Secret { value: None, digest: None })
-                }
-            }))
-        });
-        declaration.unwrap_or_default()
+        value.map_leaves(|_, leaf| match leaf {
+            ExprLeaf::Ref(to) => self.computed(Term::Operand(0), &[Part::Ref(to.clone())], None, is_secret),
+            ExprLeaf::Template(parts) => self.computed(joined(parts.len()), parts, None, is_secret),
+            ExprLeaf::Formula(formula, parts) => {
+                let mut parts = parts.clone();
+                let term = unsealed(formula.term().clone(), &mut parts);
+                let term = if is_secret { with_secret_texts(term, &mut parts) } else { term };
+                self.computed(term, &parts, None, is_secret)
+            }
+            ExprLeaf::Secret(secret) => {
+                Declaration::Leaf(DeclaredLeaf::Secret { value: Some(secret.clone()), digest: None })
+            }
+            ExprLeaf::Once(inner) => self.of_output(inner, is_secret),
+            ExprLeaf::KeepPrevious => Declaration::Leaf(DeclaredLeaf::Secret { value: None, digest: None }),
+        })
     }
 
     /// A term over parts. Text among them moves into the term, and a secret becomes an operand without a resource.

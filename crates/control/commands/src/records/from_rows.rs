@@ -177,8 +177,8 @@ pub async fn properties_of<'r>(
 /// Converts a stored value back to a declaration. A secret keeps its previous value; that the plaintext is
 /// unavailable matters only if it has to be sent.
 pub fn expression(value: &Observed) -> Expr {
-    let Ok(declared) = value.try_map(&mut |_, leaf| {
-        Ok::<_, Infallible>(Some(Expr::Leaf(match leaf {
+    value.map_leaves(|_, leaf| {
+        Expr::Leaf(match leaf {
             ObservedLeaf::Reference { to, gave: Some(_) } => ExprLeaf::Ref(to.clone()),
             ObservedLeaf::Reference { to, gave: None } => {
                 ExprLeaf::Ref(Ref { visibility: Visibility::Opaque, ..to.clone() })
@@ -189,9 +189,8 @@ pub fn expression(value: &Observed) -> Expr {
             }
             ObservedLeaf::Secret => ExprLeaf::Once(Box::new(Expr::Leaf(ExprLeaf::KeepPrevious))),
             ObservedLeaf::Once(inner) => ExprLeaf::Once(Box::new(expression(inner))),
-        })))
-    });
-    declared.unwrap_or_else(Expr::empty_object)
+        })
+    })
 }
 
 pub(crate) fn declared_parts(parts: &[ObservedPart]) -> Vec<Part> {

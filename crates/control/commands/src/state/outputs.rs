@@ -19,7 +19,6 @@ use formwork_services::error::ControlError;
 use formwork_services::query::Query;
 use futures_util::future::BoxFuture;
 use indexmap::IndexMap;
-use std::convert::Infallible;
 
 /// The values of a stack's outputs, by name.
 #[derive(Debug)]
@@ -210,12 +209,11 @@ fn exposed(value: &Expr, resolve: &dyn Fn(&Ref) -> Operand) -> Expr {
         Part::Ref(reference) => resolve(reference),
         Part::Secret(secret) => Operand::Known(secret.expose().clone()),
     };
-    let Ok(clear) = value.try_map(&mut |_, leaf| {
+    value.map_leaves(|_, leaf| {
         let plain = match leaf {
             ExprLeaf::Secret(secret) => Some(secret.expose().clone()),
             other => other.computed_from(&operand),
         };
-        Ok::<_, Infallible>(Some(plain.map_or_else(|| Expr::Leaf(leaf.clone()), Expr::Plain)))
-    });
-    clear.unwrap_or_default()
+        plain.map_or_else(|| Expr::Leaf(leaf.clone()), Expr::Plain)
+    })
 }

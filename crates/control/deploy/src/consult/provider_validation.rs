@@ -5,13 +5,11 @@ use crate::consult::ProviderPlanner;
 use formwork_core_model::target::config_path;
 use formwork_core_model::{
     Catalog as _, Desired, Diagnostic, Diagnostics, ErrorCode, Expr, ExprLeaf, Json, Path, ResourceDesired,
-    Secret, Tree,
+    Secret,
 };
 use formwork_identity::Principal;
 use formwork_plugin::{PropertyProblem, ResourcePlugin, ValidateRequest};
 use formwork_services::error::ControlError;
-
-use std::convert::Infallible;
 
 impl ProviderPlanner {
     /// Asks Terraform providers to validate their resources, data sources and targets, and returns the problems. Call
@@ -87,23 +85,17 @@ fn namespace_of(resource: &ResourceDesired) -> Option<String> {
 
 /// A declaration with the value that each `setOnce` has at its first apply.
 fn first_values(declared: &Expr) -> Expr {
-    let Ok(first) = declared.try_map::<_, Infallible>(&mut |_, leaf| {
-        Ok(Some(match leaf {
-            ExprLeaf::Once(value) => first_values(value),
-            other => Expr::Leaf(other.clone()),
-        }))
-    });
-    first.unwrap_or_default()
+    declared.map_leaves(|_, leaf| match leaf {
+        ExprLeaf::Once(value) => first_values(value),
+        other => Expr::Leaf(other.clone()),
+    })
 }
 
 /// Converts a declaration to JSON, with secrets in plaintext, and the marker for an unknown value in place of each
 /// value that depends on the state.
 fn with_unknown(declared: &Expr) -> Json {
-    let Ok(filled) = declared.try_map::<Infallible, Infallible>(&mut |_, leaf| {
-        Ok(Some(Tree::Plain(match leaf {
-            ExprLeaf::Secret(secret) => secret.expose().clone(),
-            _ => ValidateRequest::UNKNOWN.into(),
-        })))
-    });
-    filled.and_then(Tree::into_plain).unwrap_or_default()
+    declared.to_json(&|leaf| match leaf {
+        ExprLeaf::Secret(secret) => secret.expose().clone(),
+        _ => ValidateRequest::UNKNOWN.into(),
+    })
 }

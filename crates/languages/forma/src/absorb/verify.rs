@@ -1,10 +1,9 @@
 //! Verifies that a forma that was edited to match drift has exactly the intended changes.
 
-use crate::lower::each_reference;
 use crate::{Forma, Resource};
 use formwork_absorb::{Change, Drifted, Obstacle, difference};
 use formwork_core_model::{
-    Amend, Amendment, Expr, Json, Label, Operand, Path, Ref, RefTarget, Segment, amend, same,
+    Amend, Amendment, Expr, Json, Label, Operand, Path, Ref, RefTarget, Segment, amend, references_in, same,
 };
 use std::collections::{BTreeSet, HashMap};
 
@@ -116,11 +115,11 @@ impl IntendedChanges<'_> {
         // The references to each label, with the labels of their holders.
         let mut references: HashMap<Label, Vec<(&str, RefTarget)>> = HashMap::new();
         for (holder, value) in kept.chain(targets) {
-            each_reference(value, &Path::root(), &mut |_, Ref { to, .. }| {
+            for Ref { to, .. } in references_in(value) {
                 if let RefTarget::Resource { label, .. } = to {
                     references.entry(label.clone()).or_default().push((holder, to.clone()));
                 }
-            });
+            }
         }
         let stacks: BTreeSet<&str> = self.kept().map(|(_, kept)| &*kept.stack).collect();
         for gone in self.gone().into_iter().map(|index| &self.forma.resources[index]) {

@@ -4,8 +4,7 @@ use super::{ResourceHead, Walk};
 use crate::library::RandomValues;
 use crate::{Forma, Named};
 use formwork_core_model::{
-    Diagnostic, DiagnosticDetail, ErrorCode, Expr, ExprLeaf, Json, Part, Path, Ref, RefTarget, Segment,
-    Suggest,
+    Diagnostic, DiagnosticDetail, ErrorCode, Expr, ExprLeaf, Json, Path, Ref, RefTarget, Segment, Suggest,
 };
 use formwork_forma_model::{Output, wire};
 use std::collections::{BTreeMap, HashMap, HashSet};
@@ -330,21 +329,13 @@ impl Walk<'_, '_, '_> {
     }
 }
 
-/// Visits each reference of a value, including those embedded in a string or wrapped in `setOnce`.
-pub(crate) fn each_reference(value: &Expr, base: &Path, visit: &mut dyn FnMut(&Path, &Ref)) {
+/// Visits each reference of a value with its path, including those embedded in a string or wrapped in `setOnce`.
+fn each_reference(value: &Expr, base: &Path, visit: &mut dyn FnMut(&Path, &Ref)) {
     value.for_each_leaf(&mut |path, leaf| {
         let path = &base.join(path);
         match leaf {
-            ExprLeaf::Ref(reference) => visit(path, reference),
-            ExprLeaf::Template(parts) | ExprLeaf::Formula(_, parts) => {
-                for part in parts {
-                    if let Part::Ref(reference) = part {
-                        visit(path, reference);
-                    }
-                }
-            }
             ExprLeaf::Once(inner) => each_reference(inner, path, visit),
-            ExprLeaf::Secret(_) | ExprLeaf::KeepPrevious => {}
+            _ => leaf.references().into_iter().for_each(|reference| visit(path, reference)),
         }
     });
 }

@@ -28,7 +28,6 @@ mod targets;
 pub(crate) mod thrown;
 mod values;
 
-pub(crate) use check::each_reference;
 pub(crate) use hints::conditional_names;
 pub use report::detail_of;
 pub use stopped::syntax_diagnostic;

@@ -23,7 +23,6 @@ use formwork_hcl_import::{
 use formwork_plugin_terraform::state_file::{ProviderConfig, call_of};
 use serde_json::{Map, Value};
 use std::collections::{BTreeMap, BTreeSet};
-use std::convert::Infallible;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -45,8 +44,7 @@ fn format_problems(problems: &[String]) -> String {
 
 /// A value with null for its references and secrets.
 fn plain(value: &Expr) -> Value {
-    let Ok(known) = value.try_map::<ExprLeaf, Infallible>(&mut |_, _| Ok(Some(Expr::Plain(Value::Null))));
-    known.and_then(Expr::into_plain).unwrap_or_default()
+    value.to_json(&|_| Value::Null)
 }
 
 /// Compares a draft's forma with the state, and returns whether the next draft will differ.

@@ -109,15 +109,14 @@ fn with_previews(value: &Expr, names: &ReferenceNames<'_>, mark: &dyn Fn(&str) -
         };
         Expr::Plain(formula.preview(&vec![Operand::Pending; operands.len()], &name, mark))
     };
-    let Ok(shown) = value.try_map(&mut |_, leaf| {
+    value.map_leaves(|_, leaf| {
         let shown = match leaf {
             ExprLeaf::Formula(formula, operands) => Some(preview(formula, operands)),
             ExprLeaf::Once(inner) => Some(with_previews(inner, names, mark)),
             _ => None,
         };
-        Ok::<_, Infallible>(Some(shown.unwrap_or_else(|| Expr::Leaf(leaf.clone()))))
-    });
-    shown.unwrap_or_default()
+        shown.unwrap_or_else(|| Expr::Leaf(leaf.clone()))
+    })
 }
 
 /// The value of a reference, if the state shows it.
@@ -182,7 +181,7 @@ pub(crate) fn follow(
 
 /// Applies `change` to each reference in a value.
 pub(super) fn with_references(value: &Expr, change: &dyn Fn(&mut Ref)) -> Expr {
-    let Ok(changed) = value.try_map(&mut |_, leaf| {
+    value.map_leaves(|_, leaf| {
         let mut leaf = leaf.clone();
         match &mut leaf {
             ExprLeaf::Ref(reference) => change(reference),
@@ -196,9 +195,8 @@ pub(super) fn with_references(value: &Expr, change: &dyn Fn(&mut Ref)) -> Expr {
             ExprLeaf::Once(inner) => **inner = with_references(inner, change),
             ExprLeaf::Secret(_) | ExprLeaf::KeepPrevious => {}
         }
-        Ok::<_, Infallible>(Some(Expr::Leaf(leaf)))
-    });
-    changed.unwrap_or_default()
+        Expr::Leaf(leaf)
+    })
 }
 
 /// The rows of stacks, by the stack's label.

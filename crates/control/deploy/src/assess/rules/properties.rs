@@ -115,21 +115,17 @@ fn complete(own: &Planned, provided: &Planned, words: &Words) -> Planned {
         }
         return Tree::object(members);
     }
-    let items = elements(own);
+    let items = own.items().unwrap_or_default();
     if items.iter().all(|item| item.members().is_none()) {
         return own.clone();
     }
     // The provider has its own order for the elements of a set.
-    let others = elements(provided);
+    let others = provided.items().unwrap_or_default();
     let completed = items.iter().enumerate().map(|(index, item)| {
         let other = others.get(index).into_iter().chain(&others).find(|other| agrees(item, other));
         other.map_or_else(|| item.clone(), |other| complete(item, other, words))
     });
     Tree::array(completed.collect())
-}
-
-fn elements(value: &Planned) -> Vec<Planned> {
-    (0..).map_while(|index| value.child(&Segment::Index(index))).collect()
 }
 
 /// Whether the provider's element has all the scalars of a declared one.
