@@ -44,6 +44,7 @@ mod input_file;
 mod inputs;
 mod journal;
 mod lifecycle;
+mod masked;
 mod metadata;
 mod moves;
 mod omitted_secrets;
@@ -88,6 +89,7 @@ pub use input_file::{FileContent, InputFile};
 pub use inputs::{BoundRef, InputLeaf, InputPart, Inputs};
 pub use journal::{Attempt, Entry, IntentKind, JOURNAL_VERSION, JournalEntry, Outcome};
 pub use lifecycle::Lifecycle;
+pub use masked::{has_mask, is_masked};
 pub use metadata::{Metadata, RowMetadata};
 pub use moves::MoveSource;
 pub use omitted_secrets::{

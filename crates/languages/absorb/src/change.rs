@@ -3,7 +3,7 @@
 use crate::Obstacle;
 use crate::document::DocumentChange;
 use formwork_core_model::{
-    Amend, Amendment, DriftedProperty, Json, Path, Segment, Unabsorbed, amend, mask, same,
+    Amend, Amendment, DriftedProperty, Json, Path, Segment, Unabsorbed, amend, has_mask, same,
 };
 
 /// A resource with drift that is not in the source yet, as reported by a plan of that source.
@@ -152,15 +152,6 @@ impl<'d> Change<'d> {
             ("LOCAL::FS::File", "content" | "contentBase64") if is_removed => Some(Obstacle::Unread),
             _ => None,
         }
-    }
-}
-
-/// Whether a secret is masked anywhere in a value.
-pub fn has_mask(value: &Json) -> bool {
-    match value {
-        Json::Array(items) => items.iter().any(has_mask),
-        Json::Object(members) => *value == mask() || members.values().any(has_mask),
-        _ => false,
     }
 }
 

@@ -16,7 +16,7 @@ mod edit;
 mod obstacle;
 mod search;
 
-pub use change::{Change, Drifted, Step, difference, has_mask, steps};
+pub use change::{Change, Drifted, Step, difference, steps};
 pub use document::DocumentChange;
 pub use edit::{Edit, List, Separator, indentation, line_end};
 pub use obstacle::Obstacle;

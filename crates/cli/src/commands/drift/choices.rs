@@ -1,8 +1,8 @@
 //! The ways on from a change that `drift --absorb` has not written into a forma.
 
 use crate::ui::text::shell_word;
-use formwork_absorb::{Absorbed, Change, ChangeOutcome, Drifted, Obstacle, has_mask};
-use formwork_core_model::{Amendment, Segment};
+use formwork_absorb::{Absorbed, Change, ChangeOutcome, Drifted, Obstacle};
+use formwork_core_model::{Amendment, Segment, has_mask};
 use formwork_forma::Forma;
 use std::collections::BTreeSet;
 

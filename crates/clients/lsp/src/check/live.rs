@@ -9,7 +9,7 @@ use super::{Check, Finding, Fix};
 use formwork_absorb::{Absorbed, Drifted, Obstacle};
 use formwork_api::ResourceDiff;
 use formwork_client::forma::{self, AppliedStack, Neighbours};
-use formwork_core_model::{Amend, DriftedProperty, Json, Path, Segment, SourceFile, Unabsorbed};
+use formwork_core_model::{Amend, DriftedProperty, Json, Path, Segment, SourceFile, Unabsorbed, has_mask};
 use formwork_forma::{Forma, Resource};
 use gen_lsp_types::DiagnosticSeverity;
 use std::sync::Arc;
@@ -81,7 +81,7 @@ fn named(resource: &Resource, path: &Path) -> Path {
 
 /// A value as a message shows it: shortened, and hidden if it contains a secret.
 fn shown(value: &Json) -> String {
-    if formwork_absorb::has_mask(value) {
+    if has_mask(value) {
         return "a secret value".to_owned();
     }
     let text = value.to_string();

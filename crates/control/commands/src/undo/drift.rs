@@ -2,7 +2,7 @@
 
 use formwork_core_model::{
     Amend, Amendment, Json, Object, Path, Planned, PlannedLeaf, Segment, Stored, StoredLeaf, TypeRules,
-    amend, mask, with_value,
+    amend, has_mask, with_value,
 };
 use formwork_planner::{observed_as_declared, unabsorbed};
 use std::collections::BTreeSet;
@@ -66,14 +66,6 @@ fn with_secrets_of(sent: &Stored, amended: &Json) -> Option<Stored> {
         }
     });
     value
-}
-
-fn has_mask(value: &Json) -> bool {
-    match value {
-        Json::Array(items) => items.iter().any(has_mask),
-        Json::Object(members) => *value == mask() || members.values().any(has_mask),
-        _ => false,
-    }
 }
 
 fn as_planned(sent: &Stored) -> Planned {

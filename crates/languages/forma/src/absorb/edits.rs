@@ -6,8 +6,8 @@ use super::documents::DocumentEditor;
 use super::origins::origin;
 use super::syntax::{BodyMember, Syntax, bytes};
 use crate::extract::write::fragment::{Fragment, Fragments, Slot, multiline};
-use formwork_absorb::{Change, Edit, Obstacle, Step, has_mask, indentation, steps};
-use formwork_core_model::{Json, Path, Segment, SourceNode};
+use formwork_absorb::{Change, Edit, Obstacle, Step, indentation, steps};
+use formwork_core_model::{Json, Path, Segment, SourceNode, has_mask};
 use pkl_parser::ast::{Body, ExprKind, MemberValue};
 
 /// Makes the edits of one change.

@@ -16,9 +16,9 @@ use crate::extract::write::fragment::{Fragments, Imported, Slot};
 use crate::extract::{SchemaPackage, shapes_of};
 use crate::{Forma, FormaError, FormaRequest, Resource, evaluate};
 use edits::{Editor, Object};
-use formwork_absorb::{Absorbed, Change, Drifted, Edit, Guard, Obstacle, Source, has_mask};
+use formwork_absorb::{Absorbed, Change, Drifted, Edit, Guard, Obstacle, Source};
 use formwork_core_model::{
-    Expr, ExprLeaf, Json, Path, Segment, SourceFile, SourceNode, SourceRange, Span, mask,
+    Expr, ExprLeaf, Json, Path, Segment, SourceFile, SourceNode, SourceRange, Span, has_mask, mask,
 };
 use formwork_forma_model::conceal::{blank, concealed};
 use pkl_core::Evaluator;

@@ -2,10 +2,11 @@
 
 use super::constants::ShownValues;
 use super::objects::{Objects, outputs};
-use super::values::{WITHHELD, has_mask, known, sensitive_marks, unknown_marks};
+use super::values::{WITHHELD, known, sensitive_marks, unknown_marks};
 use super::{Layout, configuration};
 use crate::export::writer::TERRAFORM_VERSION;
 use crate::state_file::address_parts;
+use formwork_core_model::has_mask;
 use formwork_core_model::report::is_unknown;
 use formwork_model::Json;
 use serde_json::{Map, json};

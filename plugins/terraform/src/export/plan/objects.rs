@@ -1,8 +1,9 @@
 //! Lists the objects of a plan as the elements of `resource_changes`, still with the placeholders of a report.
 
-use super::values::{declared, has_mask, shaped};
+use super::values::{declared, shaped};
 use super::{Layout, Place, ProviderType, full_name};
 use crate::state_file::address_parts;
+use formwork_core_model::has_mask;
 use formwork_forma_model::plan_export::{PlannedAction, PlannedResource};
 use formwork_model::{Json, mask};
 use serde_json::{Map, json};

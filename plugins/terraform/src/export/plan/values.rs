@@ -3,6 +3,7 @@
 
 use crate::schema::{Block, Nesting};
 use crate::value::properties::Shape;
+use formwork_core_model::is_masked;
 use formwork_core_model::report::{is_unknown, unknown};
 use formwork_model::{Json, mask};
 use serde_json::json;
@@ -10,21 +11,8 @@ use serde_json::json;
 /// Stands for a secret of any type. A null would tell a policy that the value is not set.
 pub(super) const WITHHELD: &str = "(sensitive value)";
 
-pub(super) fn is_masked(value: &Json) -> bool {
-    value.as_object().is_some_and(|members| members.len() == 1) && *value == mask()
-}
-
 pub(super) fn is_placeholder(value: &Json) -> bool {
     is_masked(value) || is_unknown(value)
-}
-
-/// Whether a part of a value is masked.
-pub(super) fn has_mask(value: &Json) -> bool {
-    match value {
-        Json::Array(items) => items.iter().any(has_mask),
-        Json::Object(members) => is_masked(value) || members.values().any(has_mask),
-        _ => false,
-    }
 }
 
 /// The known parts of a value. An unknown member is left out, and an unknown element is null.
