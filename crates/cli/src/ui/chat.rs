@@ -3,6 +3,7 @@
 
 use super::style::Styles;
 use super::{json, say};
+use formwork_core_model::shortened;
 use formwork_diagnostics::clean;
 use owo_colors::OwoColorize as _;
 use serde_json::Value;
@@ -63,13 +64,11 @@ fn printable(text: &str) -> String {
 fn note(frame: &Value) -> Option<String> {
     let about = |arrow: &str, call: &Value, field: &str| {
         let error = &call["output"]["error"];
-        let (mut shown, longest) = match (error["code"].as_str(), error["message"].as_str()) {
+        let (text, longest) = match (error["code"].as_str(), error["message"].as_str()) {
             (Some(code), Some(message)) => (format!("{code}: {message}"), MAX_SHOWN_ERROR),
             _ => (call[field].to_string(), MAX_SHOWN),
         };
-        if let Some((end, _)) = shown.char_indices().nth(longest) {
-            shown.replace_range(end.., "…");
-        }
+        let shown = shortened(&text, longest);
         clean(&format!("{arrow} {} {shown}", call["tool_name"].as_str().unwrap_or_default()))
     };
     let called = frame.get("tool_call").map(|call| about("→", call, "args"));

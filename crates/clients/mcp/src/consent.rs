@@ -4,10 +4,10 @@
 //! may have written. Each is reduced to one short word, so that it cannot pass for a sentence of Formwork's.
 
 use crate::Failure;
-use crate::limit::cut;
 use crate::plans::{self, KeptPlan, Stage};
 use formwork_api::view::Change;
 use formwork_api::{SettingChange, ShownAction};
+use formwork_core_model::shortened;
 use formwork_model::{ErrorCode, TARGET_STACK};
 use rmcp::RoleServer;
 use rmcp::model::{
@@ -335,5 +335,5 @@ fn listed(names: &BTreeSet<&str>) -> String {
 fn sanitized_name(name: &str) -> String {
     let plain =
         |letter: char| if letter.is_ascii_alphanumeric() || "-_.:$".contains(letter) { letter } else { '_' };
-    cut(name, 60).chars().map(plain).collect()
+    shortened(name, 60).chars().map(plain).collect()
 }

@@ -2,6 +2,7 @@
 //!
 //! A result holds its document twice, as structured content and as text, and the limit is for both together.
 
+use formwork_core_model::shortened;
 use serde_json::{Map, Value};
 
 /// The most bytes of both copies of a document. The rest of the 16 KB is for the envelope.
@@ -29,16 +30,11 @@ pub(crate) fn without_empty(mut value: Value) -> Value {
     value
 }
 
-/// The first `most` characters, and an ellipsis if there are more.
-pub(crate) fn cut(text: &str, most: usize) -> String {
-    text.char_indices().nth(most).map_or_else(|| text.to_owned(), |(end, _)| format!("{}…", &text[..end]))
-}
-
 /// A value with at most `width` items in each list and object, and strings in proportion.
 fn narrowed(value: &Value, width: usize, depth: usize) -> Value {
     let more = |count: usize| (count > width).then(|| Value::from(format!("… {} more", count - width)));
     match value {
-        Value::String(text) => cut(text, 16 * width + 16).into(),
+        Value::String(text) => shortened(text, 16 * width + 16).into(),
         Value::Array(_) | Value::Object(_) if depth > width => "…".into(),
         Value::Array(items) => items
             .iter()
@@ -49,8 +45,9 @@ fn narrowed(value: &Value, width: usize, depth: usize) -> Value {
         Value::Object(members) => {
             // The members of the outermost object are those of a schema.
             let (kept, more) = if depth == 0 { (members.len(), None) } else { (width, more(members.len())) };
-            let member =
-                |(name, member): (&String, &Value)| (cut(name, 100), narrowed(member, width, depth + 1));
+            let member = |(name, member): (&String, &Value)| {
+                (shortened(name, 100), narrowed(member, width, depth + 1))
+            };
             members.iter().take(kept).map(member).chain(more.map(|more| ("…".to_owned(), more))).collect()
         }
         other => other.clone(),

@@ -6,6 +6,7 @@ use crate::tools::{self, Call, ToolOutcome};
 use crate::transport::Lines;
 use crate::types::Catalogs;
 use crate::{Backend, limit};
+use formwork_core_model::shortened;
 use rmcp::model::{
     CallToolRequestParams, CallToolResponse, CallToolResult, ContentBlock, ErrorData, Implementation,
     ListResourcesResult, ListToolsResult, PaginatedRequestParams, ProgressNotificationParam,
@@ -144,7 +145,7 @@ impl ServerHandler for Server {
             }
             ToolOutcome::Question(question) => question.into(),
             ToolOutcome::NoSuchTool => {
-                let name = limit::cut(&request.name, 60);
+                let name = shortened(&request.name, 60);
                 let advice =
                     if name == "apply" { ": the server was started without `--allow-apply`" } else { "" };
                 return Err(ErrorData::invalid_params(format!("There is no tool `{name}`{advice}."), None));

@@ -21,6 +21,7 @@ use crate::schema::ProviderSchema;
 use crate::wire::Method;
 use crate::wire::messages::{Diagnostic, Empty};
 use crate::wire::schema::{IdentitySchemasResponse, SchemaResponse, provider_schema};
+use formwork_core_model::shortened;
 use formwork_sandbox::Sandbox;
 use std::ffi::OsString;
 use std::path::PathBuf;
@@ -164,9 +165,6 @@ impl Diagnostic {
 pub(crate) fn printable(text: &str) -> String {
     const LONGEST: usize = 2000;
     let words = text.split(|character: char| character.is_whitespace() || character.is_control());
-    let mut line = words.filter(|word| !word.is_empty()).take(LONGEST).collect::<Vec<_>>().join(" ");
-    if let Some((end, _)) = line.char_indices().nth(LONGEST) {
-        line.replace_range(end.., "…");
-    }
-    line
+    let line = words.filter(|word| !word.is_empty()).take(LONGEST).collect::<Vec<_>>().join(" ");
+    shortened(&line, LONGEST)
 }

@@ -190,8 +190,5 @@ fn describe(error: &Error) -> String {
 }
 
 fn shortened(text: &str) -> String {
-    match text.char_indices().nth(MAX_TEXT) {
-        Some((end, _)) => format!("{}…", &text[..end]),
-        None => text.to_owned(),
-    }
+    formwork_core_model::shortened(text, MAX_TEXT)
 }

@@ -9,7 +9,9 @@ use super::{Check, Finding, Fix};
 use formwork_absorb::{Absorbed, Drifted, Obstacle};
 use formwork_api::ResourceDiff;
 use formwork_client::forma::{self, AppliedStack, Neighbours};
-use formwork_core_model::{Amend, DriftedProperty, Json, Path, Segment, SourceFile, Unabsorbed, has_mask};
+use formwork_core_model::{
+    Amend, DriftedProperty, Json, Path, Segment, SourceFile, Unabsorbed, has_mask, shortened,
+};
 use formwork_forma::{Forma, Resource};
 use gen_lsp_types::DiagnosticSeverity;
 use std::sync::Arc;
@@ -84,8 +86,7 @@ fn shown(value: &Json) -> String {
     if has_mask(value) {
         return "a secret value".to_owned();
     }
-    let text = value.to_string();
-    text.char_indices().nth(MAX_VALUE).map_or(text.clone(), |(end, _)| format!("{}…", &text[..end]))
+    shortened(&value.to_string(), MAX_VALUE)
 }
 
 /// The message for a drifted property, with the first few values that have changed in it.

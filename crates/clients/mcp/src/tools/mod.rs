@@ -13,6 +13,7 @@ use crate::consent::Consent;
 use crate::plans::Plans;
 use crate::types::{self, Catalogs};
 use crate::{Backend, Failure, Get, Job, Options, Reply, limit};
+use formwork_core_model::shortened;
 use formwork_model::ErrorCode;
 use formwork_type_catalog::Catalog;
 use rmcp::RoleServer;
@@ -91,7 +92,7 @@ impl Call<'_> {
         // Some clients send null for an argument that is left out.
         given.retain(|_, value| !value.is_null());
         serde_json::from_value(given.into()).map_err(|error| {
-            Failure::invalid(format!("The arguments are invalid: {}.", limit::cut(&error.to_string(), 400)))
+            Failure::invalid(format!("The arguments are invalid: {}.", shortened(&error.to_string(), 400)))
                 .hint("see the tool's input schema")
         })
     }
@@ -104,7 +105,7 @@ impl Call<'_> {
             return Err(Failure::new(ErrorCode::RequestTimeout, "The call was cancelled."));
         }
         let client =
-            self.context.client_info().map(|info| limit::cut(&info.name, 100).replace(char::is_control, " "));
+            self.context.client_info().map(|info| shortened(&info.name, 100).replace(char::is_control, " "));
         let client = client.filter(|name| !name.is_empty()).unwrap_or_else(|| "an unnamed client".to_owned());
         let backend = Arc::clone(&self.state.backend);
         blocking(move || backend.run(&client, job)).await?

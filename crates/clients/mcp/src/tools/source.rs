@@ -7,6 +7,7 @@ use crate::failure::all_problems;
 use crate::{Failure, Job, Source, limit};
 use formwork_api::view::{DriftReport, decode};
 use formwork_api::{Page, SourcePlace};
+use formwork_core_model::shortened;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 
@@ -15,7 +16,7 @@ const DEFAULT_FILE: &str = "main.pkl";
 /// The source that a call names. A variable that is not a string is passed as JSON.
 pub(super) fn source(file: Option<String>, variables: Map<String, Value>) -> Result<Source, Failure> {
     if let Some((name, _)) = variables.iter().find(|(_, value)| value.is_null()) {
-        let message = format!("The variable `{}` is null.", limit::cut(name, 100));
+        let message = format!("The variable `{}` is null.", shortened(name, 100));
         return Err(Failure::invalid(message).hint("pass a value, or leave the variable out"));
     }
     let collections = variables.iter().filter(|(_, value)| value.is_array() || value.is_object());

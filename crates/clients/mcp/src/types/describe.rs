@@ -1,6 +1,7 @@
 //! The MCP tool `describe_type`: the import, the properties and an example of a resource type, or of a block in one.
 
 use crate::{Failure, limit};
+use formwork_core_model::shortened;
 use formwork_type_catalog::{
     Catalog, DescribeError, DescribedPart, Description, Nesting, Note, PropertyDescription,
 };
@@ -42,7 +43,7 @@ pub(crate) fn describe(
         "type": entry.map(|entry| &entry.name),
         "import": found.import,
         "class": found.class,
-        "doc": limit::cut(&found.doc, 600),
+        "doc": shortened(&found.doc, 600),
         "subclasses": found.subclasses,
     });
     // Only the first page of a whole type has the example and the other details.
@@ -61,7 +62,7 @@ pub(crate) fn describe(
     }
     let item = |listed: &PropertyDescription| {
         if found.subject == DescribedPart::Attributes {
-            limit::without_empty(json!({ "name": listed.name, "doc": limit::cut(&listed.doc, DOC) }))
+            limit::without_empty(json!({ "name": listed.name, "doc": shortened(&listed.doc, DOC) }))
         } else {
             property(listed, DOC)
         }
@@ -85,14 +86,14 @@ fn failure(catalog: &Catalog, name: &str, error: DescribeError) -> Failure {
             } else {
                 format!("did you mean `{}`?", near.join("`, `"))
             };
-            Failure::not_found(format!("The project has no type `{}`.", limit::cut(name, 100))).hint(hint)
+            Failure::not_found(format!("The project has no type `{}`.", shortened(name, 100))).hint(hint)
         }
         DescribeError::UnknownProperty { class, name, near } => {
             let hint = near.map_or_else(
                 || "leave out `path` to list the properties".to_owned(),
                 |near| format!("did you mean `{near}`?"),
             );
-            Failure::not_found(format!("`{class}` has no property `{}`.", limit::cut(&name, 100))).hint(hint)
+            Failure::not_found(format!("`{class}` has no property `{}`.", shortened(&name, 100))).hint(hint)
         }
         DescribeError::NotABlock { name } => {
             Failure::invalid(format!("`{name}` is not a block, so `path` must end with it."))
@@ -139,6 +140,6 @@ fn property(property: &PropertyDescription, doc_length: usize) -> Value {
         "type": property.type_text,
         "notes": notes.join("; "),
         "default": property.default,
-        "doc": limit::cut(&property.doc, doc_length),
+        "doc": shortened(&property.doc, doc_length),
     }))
 }

@@ -1,6 +1,7 @@
 //! The MCP tool `search_types`, which finds resource types by words or names.
 
 use crate::limit;
+use formwork_core_model::shortened;
 use formwork_type_catalog::{Catalog, Entry, PackageFiles, TypeKind};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -41,7 +42,7 @@ pub(crate) fn search(catalog: &Catalog, Search { query, offset }: &Search) -> Va
             "data_source": (entry.kind == TypeKind::DataSource).then_some(true),
             "import": entry.import,
             "class": entry.class,
-            "doc": limit::cut(&entry.doc, 100),
+            "doc": shortened(&entry.doc, 100),
         }))
     };
     let head = json!({ "next": "Call `describe_type` with a `type`." });

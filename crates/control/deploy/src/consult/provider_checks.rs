@@ -4,7 +4,7 @@ use crate::consult::ProviderPlanner;
 use crate::shared::handler_limits::RequestSlot;
 use formwork_core_model::{
     Catalog as _, Desired, Diagnostic, Diagnostics, ErrorCode, Expr, ExprLeaf, Json, Path, ResourceDesired,
-    Schema, Secret, Segment, SourceMap, Subject,
+    Schema, Secret, Segment, SourceMap, Subject, shortened,
 };
 use formwork_engine::PartRedactor;
 use formwork_engine::progress::{self, Phase};
@@ -245,10 +245,7 @@ impl MessageRedactor {
 /// Redacts and truncates a handler's message.
 pub(crate) fn display_message(text: &str, redactor: &MessageRedactor) -> String {
     let redacted = redactor.parts.redact(&redactor.whole.redact(text));
-    match redacted.char_indices().nth(MAX_MESSAGE_CHARS) {
-        Some((cut, _)) => format!("{}…", &redacted[..cut]),
-        None => redacted,
-    }
+    shortened(&redacted, MAX_MESSAGE_CHARS)
 }
 
 /// A redactor for a declaration's secrets and opaque properties, and their paths.
