@@ -4,7 +4,7 @@
 
 use crate::records::from_rows::{Rows, names, resolved_value};
 use formwork_core_model::{
-    Expr, ExprLeaf, Json, Label, Part, Path, Ref, RefTarget, Row, Schema, Segment, Stored, Visibility,
+    Expr, ExprLeaf, Json, Label, Path, Ref, RefTarget, Row, Schema, Segment, Stored, Visibility,
 };
 use indexmap::IndexMap;
 use std::collections::BTreeSet;

@@ -41,7 +41,7 @@ impl Calls {
         let mut properties = without_secrets(prior);
         write_only.add_to(&mut properties);
         // A content that becomes secret is concealed already. Its plugin must learn that it was public, to tighten its mode.
-        let contents = self.registry.hints().contents(&schema.type_name);
+        let contents = self.shared.registry.hints().contents(&schema.type_name);
         let follows_hints = self.plan.types.get(&schema.type_name).is_some_and(PinnedType::follows_hints);
         for content in contents.iter().filter(|content| follows_hints && content.mode.is_some()) {
             for name in &content.properties {
@@ -52,7 +52,7 @@ impl Calls {
                     && written.at(&path).is_some_and(|value| without_secrets(&value).is_string())
                     && let Some(members) = properties.as_object_mut()
                 {
-                    members.insert(name.clone(), PLACEHOLDER.into());
+                    members.insert(name.to_owned(), PLACEHOLDER.into());
                 }
             }
         }

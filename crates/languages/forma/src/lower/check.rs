@@ -4,7 +4,8 @@ use super::{ResourceHead, Walk};
 use crate::library::RandomValues;
 use crate::{Forma, Named};
 use formwork_core_model::{
-    Diagnostic, DiagnosticDetail, ErrorCode, Expr, ExprLeaf, Json, Path, Ref, RefTarget, Segment, Suggest,
+    Diagnostic, DiagnosticDetail, ErrorCode, Expr, ExprLeaf, Json, Part, Path, Ref, RefTarget, Segment,
+    Suggest,
 };
 use formwork_forma_model::{Output, wire};
 use std::collections::{BTreeMap, HashMap, HashSet};

@@ -15,7 +15,7 @@ use crate::ui::text::counted;
 use formwork_api::view::{Change, FormaResult, decode};
 use formwork_api::{FormaCommand, StackOutputs, StateEntry};
 use formwork_client::lookups::Lookups;
-use formwork_core_model::{Expr, ExprLeaf};
+use formwork_core_model::Expr;
 use formwork_forma::Forma;
 use formwork_hcl_import::{
     Corrections, Draft, MAIN, Part, Source, Target, Warning, is_remote_state, translate,
