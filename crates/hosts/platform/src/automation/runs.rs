@@ -1,12 +1,9 @@
 //! Links an orchestration run to the records that it waits for: its approvals and its child runs.
 
-use super::events::{Event, emit};
+use super::approvals::withdraw;
 use super::queue::{self, Kind};
 use crate::definition::Env;
-use crate::marks::PAUSED;
-use crate::pause;
 use crate::rewrite::rewrite;
-use crate::view;
 use formwork_core_model::Json;
 use formwork_store_core::{DomainError, DomainTx, ListQuery, StoredObject};
 use serde_json::json;
@@ -38,24 +35,6 @@ pub fn withdraw_approvals(
 ) -> Result<(), DomainError> {
     let Some(project) = &run.project else { return Ok(()) };
     let query = ListQuery::of_type("approval").in_project(project).linked_to(RUN_OF_APPROVAL, &run.id);
-    for approval in
-        tx.list(&query)?.items.iter().filter(|approval| approval.doc["properties"]["status"] == "pending")
-    {
-        let expired = rewrite(tx, env, approval, |document| {
-            document.properties["status"] = json!("expired");
-            document.properties["resolution_reason"] = json!(format!("Run '{}' has ended.", run.id));
-            document.system.retain(|name, _| name != PAUSED && name != pause::RESTORED);
-        })?;
-        // No event for an approval from a restored backup: the original may have been decided otherwise.
-        if !pause::is_restored(approval) {
-            let name = "approvals.expired";
-            let data = &json!({ "approval": view::shown(env.catalog, &expired)? });
-            emit(
-                tx,
-                env,
-                &Event { project, name, resource_type: "approval", resource_id: &expired.id, data },
-            )?;
-        }
-    }
-    Ok(())
+    let why = format!("Run '{}' has ended.", run.id);
+    tx.list(&query)?.items.iter().try_for_each(|approval| withdraw(tx, env, approval, &why))
 }

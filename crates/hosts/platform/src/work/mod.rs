@@ -10,7 +10,7 @@ pub mod tasks;
 pub use crate::automation::events::{Event, emit, has_queued_deliveries};
 pub use crate::automation::firings::{EVENTS_PER_MINUTE, NewFiring, caused_by, current_causes};
 pub use crate::automation::lifecycle::MESSAGE;
-pub use crate::automation::{queue, runs};
+pub use crate::automation::{approvals, queue, runs};
 pub use crate::types::version::restore_version;
 
 use crate::automation::schedule::schedule;

@@ -4,6 +4,7 @@
 //! queue entry, so it ends when the record is cancelled or deleted. A migration sets the same marks.
 
 use super::{audit_feed, reschedule};
+use crate::automation::approvals::withdraw;
 use crate::automation::queue::{self, Entry, Kind};
 use crate::definition::Env;
 use crate::marks::{PAUSED, RUNNING, marked};
@@ -166,10 +167,5 @@ fn discard_marked(
         // An inactive trigger is not queued.
         return unmark(tx, key, &inactive);
     }
-    rewrite(tx, Env::new(key), object, |document| {
-        document.properties["status"] = json!("expired");
-        document.properties["resolution_reason"] = json!(DISCARDED);
-        document.system.retain(|name, _| name != RESTORED && name != PAUSED);
-    })
-    .map(drop)
+    withdraw(tx, Env::new(key), object, DISCARDED)
 }

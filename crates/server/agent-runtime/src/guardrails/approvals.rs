@@ -238,17 +238,6 @@ impl Resolution {
     }
 }
 
-/// Expires an approval whose subject no longer waits, such as a canceled run. One that is decided or gone is left
-/// alone.
-pub fn withdraw(tx: &mut Tx<'_>, project: &ProjectId, id: &str, reason: &str) -> Result<()> {
-    let Some(approval) = tx.find(project, APPROVAL, id)? else { return Ok(()) };
-    if approval.properties::<Approval>()?.status == Status::Pending {
-        Resolution { resolution_reason: Some(reason.to_owned()), ..Resolution::from_status(Status::Expired) }
-            .write(tx, &approval)?;
-    }
-    Ok(())
-}
-
 /// Emits the event `approvals.<what>`.
 fn announce(tx: &mut Tx<'_>, approval: &Record, what: &str) -> Result<()> {
     events::emit_about(tx, approval, &format!("approvals.{what}"), json!({ "approval": approval.shown()? }))

@@ -7,7 +7,7 @@ mod dry_run;
 mod outside;
 mod spent;
 
-pub use approvals::{Approval, ApprovalSubject, EXPIRES_IN, Filing, Proposed, Status, withdraw};
+pub use approvals::{Approval, ApprovalSubject, EXPIRES_IN, Filing, Proposed, Status};
 pub use outside::{HeldCall, Judged, call_approved, try_call};
 
 pub(crate) use decide::Decision;

@@ -8,7 +8,7 @@ use super::state::{
 };
 use super::{AWAITS, transition::Mover};
 use crate::automation::{
-    events::{Event, emit},
+    approvals::withdraw_all,
     queue::{self, Kind},
 };
 use crate::body;
@@ -16,11 +16,10 @@ use crate::caller::CallerKind;
 use crate::definition::Env;
 use crate::draft::{self, CHANGED_BY, WriteInput};
 use crate::ids::new_id;
-use crate::marks::PAUSED;
 use crate::properties::Completeness;
 use crate::rewrite::rewrite;
 use crate::types::queued;
-use crate::view::{self, iso};
+use crate::view::iso;
 use formwork_core_model::{ActorId, ErrorCode, Json, ProjectId, Timestamp};
 use formwork_store_core::{DomainError, DomainTx, ListQuery, StoredObject};
 use serde_json::json;
@@ -129,7 +128,7 @@ pub(super) fn enter(
     task_state.schedule(tx, &task.id)?;
     // The run and the approvals of the old state end.
     run.map_or(Ok(()), |run| cancel_run(tx, env, &run, &by.actor))?;
-    left.approvals.iter().try_for_each(|id| withdraw(tx, env, id, "Its task has left the state."))?;
+    withdraw_all(tx, env, &left.approvals, "Its task has left the state.")?;
     Ok(entered)
 }
 
@@ -206,25 +205,9 @@ pub(crate) fn abandon(tx: &mut dyn DomainTx, env: Env<'_>, task: &StoredObject) 
     let task_state = TaskState::from_task(task)?;
     queue::remove(tx, &task.id)?;
     task_state.awaited_run().map_or(Ok(()), |run| cancel_run(tx, env, run, &ActorId::from(&*task.id)))?;
-    let mut approvals = task_state.approvals.into_iter().chain(task_state.gate.map(|gate| gate.approval_id));
-    approvals.try_for_each(|id| withdraw(tx, env, &id, "Its task was deleted."))
-}
-
-/// Expires an approval, if it is pending.
-fn withdraw(tx: &mut dyn DomainTx, env: Env<'_>, id: &str, why: &str) -> Result<(), DomainError> {
-    let Some(pending) = tx.get(id)?.filter(|approval| approval.doc["properties"]["status"] == "pending")
-    else {
-        return Ok(());
-    };
-    let approval = rewrite(tx, env, &pending, |document| {
-        document.properties["status"] = json!("expired");
-        document.properties["resolution_reason"] = json!(why);
-        document.system.shift_remove(PAUSED);
-    })?;
-    let Some(project) = &approval.project else { return Ok(()) };
-    let name = "approvals.expired";
-    let data = &json!({ "approval": view::shown(env.catalog, &approval)? });
-    emit(tx, env, &Event { project, name, resource_type: "approval", resource_id: id, data }).map(drop)
+    let mut approvals = task_state.approvals;
+    approvals.extend(task_state.gate.map(|gate| gate.approval_id));
+    withdraw_all(tx, env, &approvals, "Its task was deleted.")
 }
 
 /// Ends the queued work of a task without running it and without an event. The task stays in its state.

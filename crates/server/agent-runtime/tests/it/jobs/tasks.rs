@@ -392,6 +392,21 @@ async fn a_restore_pauses_a_tasks_action_until_it_is_resumed_or_discarded() {
 }
 
 #[tokio::test]
+async fn a_deleted_task_withdraws_a_restored_approval_without_an_event() {
+    let world = World::new().await;
+    world.webhook_at("/hook", &["approvals.expired"]).await;
+    let workflow = world.create("/workflows", flow(&Json::Null)).await;
+    let task = json!({ "workflow_id": workflow, "payload": { "ready": true } });
+    let task = format!("/tasks/{}", world.create("/tasks", task).await);
+    world.take(&task, "sign").await.ok();
+    let approval = world.pending_approval().await;
+    let world = world.restored().await;
+    world.send("DELETE", &task, Json::Null).await.ok();
+    assert_eq!(world.get(&approval).await["status"], "expired");
+    assert_eq!(world.get("/webhook-deliveries").await["total"], 0);
+}
+
+#[tokio::test]
 async fn a_guard_cannot_be_skipped_by_starting_behind_it() {
     let world = World::new().await;
     let workflow = json!({

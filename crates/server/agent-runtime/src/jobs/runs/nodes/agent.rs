@@ -8,13 +8,13 @@ use super::execution::{Effects, Execution};
 use crate::Result;
 use crate::generation::{self, ApprovalProgress, Request, after_approvals};
 use crate::guardrails::approvals::APPROVAL;
-use crate::guardrails::withdraw;
 use crate::jobs::lease::after;
 use crate::jobs::runs::graph::Decision;
 use crate::jobs::runs::progress::NodeOutcome;
 use crate::jobs::{ask, needs_client};
 use crate::models::Message;
 use formwork_model::Json;
+use formwork_platform::work::approvals::withdraw_all;
 use serde_json::json;
 use std::time::Duration;
 
@@ -87,8 +87,9 @@ impl Execution<'_> {
         if has_ended || ids.is_empty() {
             return Ok(ids);
         }
-        let withdrawn = self.lease.write(self.runtime, move |tx, run| {
-            ids.iter().try_for_each(|id| withdraw(tx, &run.project, id, "The run asks its agent again."))
+        let withdrawn = self.lease.write(self.runtime, move |tx, _| {
+            tx.wake();
+            Ok(withdraw_all(tx.raw, tx.env, &ids, "The run asks its agent again.")?)
         });
         withdrawn.await.map(|()| Vec::new())
     }
