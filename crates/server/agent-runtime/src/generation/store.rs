@@ -257,7 +257,7 @@ impl Closing {
             members.shift_remove("input");
         }
         let name = format!("agents.generation.{}", as_text(&json!(self.status)));
-        events::emit_about(tx, &closed, &name, data)
+        events::emit_about(tx, &closed, &name, &data)
     }
 }
 

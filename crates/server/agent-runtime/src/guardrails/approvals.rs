@@ -240,5 +240,5 @@ impl Resolution {
 
 /// Emits the event `approvals.<what>`.
 fn announce(tx: &mut Tx<'_>, approval: &Record, what: &str) -> Result<()> {
-    events::emit_about(tx, approval, &format!("approvals.{what}"), json!({ "approval": approval.shown()? }))
+    events::emit_about(tx, approval, &format!("approvals.{what}"), &json!({ "approval": approval.shown()? }))
 }

@@ -13,6 +13,7 @@ pub use outside::{HeldCall, Judged, call_approved, try_call};
 pub(crate) use decide::Decision;
 pub(crate) use dry_run::routes;
 
+use crate::events::{Event, emit};
 use crate::tools::{Arguments, Scope, Tool};
 use crate::{Code, Error, Record, Result, Runtime};
 use counts::Counts;
@@ -171,14 +172,11 @@ pub(crate) async fn judge(
         let subject = tool_id.or(name).unwrap_or_default().to_owned();
         let stopped = scope.runtime.write(move |tx| {
             tx.raw.audit(record)?;
-            let Some(data) = tripped else { return Ok(()) };
+            let Some(data) = &tripped else { return Ok(()) };
             let project = &project;
             let name = "guardrail.tripwire";
             let resource_id = &*subject;
-            crate::events::emit(
-                tx,
-                &crate::events::Event { project, name, resource_type: "guardrail", resource_id, data },
-            )
+            emit(tx, &Event { project, name, resource_type: "guardrail", resource_id, data })
         });
         stopped.await?;
     }

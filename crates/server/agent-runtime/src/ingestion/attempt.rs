@@ -136,7 +136,7 @@ pub(crate) fn finish(tx: &mut Tx<'_>, document: &Record, outcome: Result<(Pages,
         members.shift_remove("content");
     }
     data["chunk_count"] = json!(tx.raw.list(&chunks_of(document))?.total);
-    names.iter().try_for_each(|name| emit_about(tx, document, name, data.clone()))
+    names.iter().try_for_each(|name| emit_about(tx, document, name, &data))
 }
 
 /// A query for counting the chunks of a document.

@@ -5,7 +5,7 @@
 use super::Attribution;
 use super::totals::{self, Total};
 use super::window::{Metric, Window};
-use crate::events::{self, Event};
+use crate::events;
 use crate::exceptions::{FailureOrigin, Kind, Occurrence};
 use crate::{Code, Error, Record, Result, Runtime, Tx};
 use formwork_control::Principal;
@@ -148,7 +148,7 @@ impl Budget {
             drop(system.insert("announced_window".to_owned(), json!(window.key(now))));
         })?;
         let project = &record.project;
-        let resource_id = record.id.as_str();
+
         if !self.enforces() {
             let mut detail = data.clone();
             detail["kind"] = json!("quota_monitor_breach");
@@ -163,7 +163,7 @@ impl Budget {
                 detail,
             })?;
         }
-        events::emit(tx, &Event { project, name: "quota.exceeded", resource_type: TYPE, resource_id, data })
+        events::emit_about(tx, &record, "quota.exceeded", &data)
     }
 
     /// Raises an exception, for a person to review, because a cost quota's window has calls without a price. Returns

@@ -2,7 +2,7 @@
 
 use super::totals;
 use super::window::{Metric, Window};
-use crate::events::{self, Event};
+use crate::events;
 use crate::listing::{Listing, query, shown};
 use crate::route::{Call, Reply, Route};
 use crate::{Error, Record, Result, Runtime, Tx};
@@ -52,8 +52,7 @@ pub(super) fn check(tx: &mut Tx<'_>, project: &ProjectId, now: Timestamp) -> Res
         let id = record.id.clone();
         let expected_version = Some(record.version);
         tx.raw.update(ObjectChange { id, expected_version, doc, keys: Vec::new(), links: Vec::new() })?;
-        let name = "usage.threshold_crossed";
-        events::emit(tx, &Event { project, name, resource_type: TYPE, resource_id: &record.id, data })?;
+        events::emit_about(tx, &record, "usage.threshold_crossed", &data)?;
     }
     Ok(())
 }

@@ -132,7 +132,7 @@ pub(super) async fn carry_out(runtime: &Runtime, lease: &Lease) -> Result<()> {
             };
             let eval_id = run.properties::<EvalRunProperties>()?.eval_id;
             let data = json!({ "eval_id": eval_id, "eval_run_id": run.id, "passed": passed, "aggregate_scores": sums });
-            emit_about(tx, &run, event, data)
+            emit_about(tx, &run, event, &data)
         })
         .await
 }

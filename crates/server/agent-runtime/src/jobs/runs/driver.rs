@@ -136,7 +136,7 @@ async fn save(
     lease
         .write(runtime, move |tx, run| {
             if let Some((name, data)) = event {
-                emit_about(tx, &run, &name, data)?;
+                emit_about(tx, &run, &name, &data)?;
             }
             set(tx, &run, members).map(drop)
         })
@@ -198,5 +198,5 @@ fn announce(tx: &mut Tx<'_>, run: &Record, what: &str) -> Result<()> {
     if let Some(members) = data.as_object_mut() {
         members.shift_remove("tool_context");
     }
-    emit_about(tx, run, &format!("orchestration_runs.{what}"), data)
+    emit_about(tx, run, &format!("orchestration_runs.{what}"), &data)
 }

@@ -259,7 +259,7 @@ async fn a_flood_is_cut_off_and_counted() {
             name: "shop.sold",
             resource_type: "tool",
             resource_id: "x",
-            data: json!({}),
+            data: &json!({}),
         };
         (0..sent).try_for_each(|_| emit(tx, &event))
     });
