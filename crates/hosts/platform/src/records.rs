@@ -2,7 +2,6 @@
 //! permissions; the rules of each type are applied here.
 
 use crate::definition::Env;
-use crate::deletion;
 use crate::document::Document;
 use crate::draft::{self, WriteInput};
 use crate::properties::Completeness;
@@ -73,16 +72,6 @@ pub fn rewrite(
     crate::rewrite::rewrite(tx, Env::new(key), object, |document| {
         change(&mut document.properties, &mut document.system);
     })
-}
-
-/// Deletes an object, and deletes or detaches its dependents.
-pub fn delete(
-    tx: &mut dyn DomainTx,
-    key: &InstanceKey,
-    object: &StoredObject,
-    force: bool,
-) -> Result<(), DomainError> {
-    deletion::delete(tx, key, object, force)
 }
 
 /// The value of a JSON Logic expression, within a bounded cost.

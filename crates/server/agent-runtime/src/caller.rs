@@ -228,7 +228,7 @@ impl Runtime {
     /// Loads the object that a request names, or fails with 404 if the credential does not reach its project. No action
     /// is checked.
     pub async fn named(&self, caller: &Caller, type_name: &str, id: &str) -> Result<Record> {
-        let found = self.reader.object(id).await?.and_then(Record::from_object);
+        let found = self.record(id).await?;
         let found = found.filter(|found| found.type_name == type_name && caller.sees(&found.project));
         found.ok_or_else(|| Error::not_found(type_name, id))
     }

@@ -83,6 +83,15 @@ impl Record {
     }
 }
 
+/// The object as the routes show it, without one member.
+pub(crate) fn shown_without(object: &StoredObject, member: &str) -> Result<Json> {
+    let mut shown = records::shown(object)?;
+    if let Some(members) = shown.as_object_mut() {
+        members.shift_remove(member);
+    }
+    Ok(shown)
+}
+
 /// The members of an object that are not null.
 pub(crate) fn present(object: &Json) -> Json {
     let members = object.as_object().into_iter().flatten().filter(|(_, value)| !value.is_null());
@@ -151,11 +160,6 @@ impl Tx<'_> {
         change: impl FnOnce(&mut Json, &mut Map<String, Json>),
     ) -> Result<Record> {
         written(records::rewrite(self.raw, self.env.key, record, change)?)
-    }
-
-    /// Deletes an object, and the dependent objects that its type deletes with it.
-    pub fn delete(&mut self, record: &Record) -> Result<()> {
-        Ok(records::delete(self.raw, self.env.key, record, false)?)
     }
 
     /// Writes an allowed decision to the audit log.
@@ -227,6 +231,16 @@ impl Runtime {
         }
     }
 
+    /// Writes an allowed decision to the audit log, in a transaction of its own.
+    pub(crate) async fn audit(&self, permit: Permit) -> Result<()> {
+        self.write(move |tx| tx.audit(permit)).await
+    }
+
+    /// The object with this id, if it is in a project. No permission is checked.
+    pub(crate) async fn record(&self, id: &str) -> Result<Option<Record>> {
+        Ok(self.reader.object(id).await?.and_then(Record::from_object))
+    }
+
     /// The object with this type and id in a project. No permission is checked.
     pub async fn find(&self, project: &ProjectId, type_name: &str, id: &str) -> Result<Option<Record>> {
         Ok(Record::within(self.reader.object(id).await?, project, type_name))
@@ -266,16 +280,32 @@ impl Runtime {
         Ok(records::opened(&self.key, record)?)
     }
 
+    /// The properties of a record as a type, decrypted.
+    pub fn open_as<T: DeserializeOwned>(&self, record: &Record) -> Result<T> {
+        record.parse(self.open(record)?.expose())
+    }
+
     /// The properties that a versioned object had at a version, decrypted.
     pub async fn open_version(&self, record: &Record, version: u64) -> Result<Secret<Json>> {
         if record.system("version").as_u64() == Some(version) {
             return self.open(record);
         }
-        let type_name = format!("{}_version", record.type_name);
-        let key = UniqueKey { key: "version".to_owned(), value: format!("{}:{version}", record.id) };
-        let found = self.reader.find_object(Some(&record.project), &type_name, &key).await?;
-        let found = found.ok_or_else(|| Error::not_found(&type_name, &key.value))?;
+        let found = self.version(&record.project, &record.type_name, &record.id, version).await?;
         Ok(Secret::new(records::opened(&self.key, &found)?.expose()["properties"].clone()))
+    }
+
+    /// The record of one version of the object with this type and id, or 404.
+    pub(crate) async fn version(
+        &self,
+        project: &ProjectId,
+        type_name: &str,
+        id: &str,
+        number: u64,
+    ) -> Result<Record> {
+        let type_name = format!("{type_name}_version");
+        let key = UniqueKey { key: "version".to_owned(), value: format!("{id}:{number}") };
+        let found = self.reader.find_object(Some(project), &type_name, &key).await?;
+        found.and_then(Record::from_object).ok_or_else(|| Error::not_found(&type_name, &key.value))
     }
 
     /// The value of a secret in a project.

@@ -40,7 +40,7 @@ impl Actor {
     pub(super) async fn load(runtime: &Runtime, project: &ProjectId, id: Option<&str>) -> Result<Self> {
         let Some(id) = id else { return Ok(Self::default()) };
         let Some(actor) = runtime.find(project, "actor", id).await? else { return Ok(Self::default()) };
-        Ok(Self { id: Some(actor.id.clone()), ..actor.parse(runtime.open(&actor)?.expose())? })
+        Ok(Self { id: Some(actor.id.clone()), ..runtime.open_as(&actor)? })
     }
 }
 
@@ -164,7 +164,7 @@ async fn turns(
             continue;
         };
         if !names.contains_key(&id) {
-            let found = runtime.reader.object(&id).await?.and_then(Record::from_object);
+            let found = runtime.record(&id).await?;
             let name = found.as_ref().and_then(|speaker| speaker.text("name")).unwrap_or("participant");
             names.insert(id.clone(), name.to_owned());
         }

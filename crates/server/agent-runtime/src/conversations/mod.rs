@@ -124,7 +124,7 @@ async fn generate(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let mut caller = call.caller()?;
     let conversation = runtime.named(&caller, "conversation", call.id(0)).await?;
     let permit = runtime.authorise(&caller, GENERATE, &conversation).await?;
-    let Conversation { status, actor_id } = conversation.parse(runtime.open(&conversation)?.expose())?;
+    let Conversation { status, actor_id } = runtime.open_as(&conversation)?;
     if status == Some(Status::Closed) {
         return Err(Error::wire(
             ErrorCode::SessionClosed,

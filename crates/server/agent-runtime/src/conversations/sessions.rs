@@ -38,7 +38,7 @@ struct Session {
 impl Session {
     /// Decrypts and parses a session's properties.
     fn from_record(runtime: &Runtime, record: &Record) -> Result<Secret<Self>> {
-        record.parse(runtime.open(record)?.expose()).map(Secret::new)
+        runtime.open_as(record).map(Secret::new)
     }
 }
 
@@ -183,7 +183,7 @@ async fn submit(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     };
     let (caller, _) =
         in_session(&runtime, &caller, &session, Session::from_record(&runtime, &session)?.expose()).await?;
-    runtime.write(move |tx| tx.audit(permit)).await?;
+    runtime.audit(permit).await?;
     let started = generation::resume(&runtime, &caller, &paused, &tool_outputs).await?;
     Delivery::Wait.run(&runtime, started, answer).await
 }
@@ -191,7 +191,7 @@ async fn submit(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
 /// Stores a message, and starts the reply if the session has `auto_generate`.
 async fn send(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let mut caller = call.caller()?;
-    let session = runtime.reader.object(call.id(0)).await?.and_then(Record::from_object);
+    let session = runtime.record(call.id(0)).await?;
     let Some(session) =
         session.filter(|record| record.type_name == "session" && caller.sees(&record.project))
     else {

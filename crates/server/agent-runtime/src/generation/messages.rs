@@ -193,7 +193,7 @@ impl Reader<'_> {
             Part::ToolOutput { tool_id, action, input, output_path } => {
                 let tool = runtime.get(project, "tool", &tool_id).await?;
                 let permit = runtime.authorise(caller, "tools:CallTool", &tool).await?;
-                runtime.write(move |tx| tx.audit(permit)).await?;
+                runtime.audit(permit).await?;
                 let call = Invocation { action, input, ..Invocation::default() };
                 let output = tools::call(runtime, caller, &tool, call).await?;
                 let path = output_path.unwrap_or_default();

@@ -189,6 +189,6 @@ async fn submit(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
         return Err(Error::invalid(message));
     }
     let Submitted { tool_outputs, stream } = call.body()?;
-    runtime.write(move |tx| tx.audit(permit)).await?;
+    runtime.audit(permit).await?;
     answer(resume(&runtime, &caller, &generation, &tool_outputs).await?, stream).await
 }

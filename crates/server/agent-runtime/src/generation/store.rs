@@ -8,6 +8,7 @@ use super::state::State;
 use super::{messages, thread, unfinished};
 use crate::events;
 use crate::models::as_text;
+use crate::records::shown_without;
 use crate::usage::{self, Attribution, ModelUse};
 use crate::{Caller, Code, Error, Record, Result, Runtime, Tx};
 use formwork_model::{Json, ProjectId};
@@ -252,10 +253,7 @@ impl Closing {
             };
         })?;
         records::end_reply(tx.raw, tx.env, &closed)?;
-        let mut data = closed.shown()?;
-        if let Some(members) = data.as_object_mut() {
-            members.shift_remove("input");
-        }
+        let data = shown_without(&closed, "input")?;
         let name = format!("agents.generation.{}", as_text(&json!(self.status)));
         events::emit_about(tx, &closed, &name, &data)
     }

@@ -2,6 +2,7 @@
 //!
 //! The response has a flat page of the trace and its descendants, and also the whole tree in nested form.
 
+use crate::records::shown_without;
 use crate::route::{Call, Reply, Route};
 use crate::{Caller, Error, Record, Result, Runtime};
 use formwork_http::Method;
@@ -77,8 +78,7 @@ async fn tree(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
 /// Builds the nested tree of the traces below `root` that the caller may read, without their steps.
 async fn nested(runtime: &Runtime, caller: &Caller, root: Record) -> Result<Json> {
     let node = |trace: &Record| -> Result<Json> {
-        let mut shown = trace.shown()?;
-        shown.as_object_mut().map(|members| members.shift_remove("steps"));
+        let mut shown = shown_without(trace, "steps")?;
         shown["children"] = json!([]);
         Ok(shown)
     };

@@ -251,7 +251,7 @@ impl CallFacts<'_> {
 
 /// Decrypts and parses a guardrail's properties.
 fn open(runtime: &Runtime, guardrail: &Record) -> Result<Secret<Guardrail>> {
-    guardrail.parse(runtime.open(guardrail)?.expose()).map(Secret::new)
+    runtime.open_as(guardrail).map(Secret::new)
 }
 
 /// The request's context, with the result of the guardrail's context tool over it or in its place.

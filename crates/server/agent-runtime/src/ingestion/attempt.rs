@@ -5,6 +5,7 @@
 use super::Pages;
 use crate::events::emit_about;
 use crate::listing::query;
+use crate::records::shown_without;
 use crate::whole::Whole;
 use crate::{Code, Error, Record, Result, Runtime, StoredCaller, Tx};
 use formwork_model::{ErrorCode, InstanceKey, Json};
@@ -131,10 +132,7 @@ pub(crate) fn finish(tx: &mut Tx<'_>, document: &Record, outcome: Result<(Pages,
             &["documents.ingest_failed"][..],
         ),
     };
-    let mut data = formwork_platform::records::shown(&object)?;
-    if let Some(members) = data.as_object_mut() {
-        members.shift_remove("content");
-    }
+    let mut data = shown_without(&object, "content")?;
     data["chunk_count"] = json!(tx.raw.list(&chunks_of(document))?.total);
     names.iter().try_for_each(|name| emit_about(tx, document, name, &data))
 }

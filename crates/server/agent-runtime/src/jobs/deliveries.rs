@@ -89,8 +89,7 @@ pub(super) async fn attempt(
     timeout: Duration,
 ) -> Result<()> {
     let properties: Delivery = delivery.properties()?;
-    let Some(webhook) = runtime.reader.object(&properties.webhook_id).await?.and_then(Record::from_object)
-    else {
+    let Some(webhook) = runtime.record(&properties.webhook_id).await? else {
         // The webhook was deleted while an operation was storing this delivery, so the delivery was left behind.
         let discard = |tx: &mut Tx<'_>, delivery: Record| {
             queue::remove(tx.raw, &delivery.id)?;

@@ -140,7 +140,7 @@ async fn permitted_tool(
 ) -> Result<Record> {
     let tool = runtime.get(project, "tool", tool).await?;
     let permit = authorise_work(runtime, caller, "tools:CallTool", &tool).await?;
-    runtime.write(move |tx| tx.audit(permit)).await.map(|()| tool)
+    runtime.audit(permit).await.map(|()| tool)
 }
 
 /// Authorises and calls a tool for background work.

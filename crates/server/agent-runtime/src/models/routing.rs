@@ -118,7 +118,7 @@ impl Models {
         }
         let missing = || Error::wire(ErrorCode::ModelRouteNotFound, format!("Model route '{id}' not found."));
         let record = runtime.find(project, "model_route", &id).await?.ok_or_else(missing)?;
-        let route: RouteProperties = record.parse(runtime.open(&record)?.expose())?;
+        let route: RouteProperties = runtime.open_as(&record)?;
         let mut targets = Vec::new();
         for target in route.targets {
             let seconds = target.timeout_seconds.map(|seconds| seconds.clamp(0.001, 3600.0));

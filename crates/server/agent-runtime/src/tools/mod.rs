@@ -310,7 +310,7 @@ async fn call_route(runtime: Arc<Runtime>, request: Call) -> Result<Reply> {
     let Body { action, input, tool_context } = request.body()?;
     context::refuse_reserved(&tool_context)?;
     caller.add_tool_context(&tool_context)?;
-    runtime.write(move |tx| tx.audit(permit)).await?;
+    runtime.audit(permit).await?;
     Ok(Reply::Json(
         200,
         call(&runtime, &caller, &tool, Invocation { action, input, idempotency_key: None }).await?,

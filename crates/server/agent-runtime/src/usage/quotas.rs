@@ -65,10 +65,6 @@ struct Budget {
     subject: String,
 }
 
-fn quota_of(runtime: &Runtime, record: &Record) -> Result<Quota> {
-    record.parse(runtime.open(record)?.expose())
-}
-
 /// Finds the quotas that apply: those on requests if `of_requests`, and else those on tokens and cost.
 ///
 /// `party` gives the key, agent or actor for a scope. Without a `scope_ref`, each actor has its own budget, while keys
@@ -81,7 +77,7 @@ async fn budgets<'p>(
 ) -> Result<Vec<Budget>> {
     let mut budgets = Vec::new();
     for record in runtime.list(project, TYPE, None, usize::MAX).await? {
-        let quota = quota_of(runtime, &record)?;
+        let quota: Quota = runtime.open_as(&record)?;
         let subject = match (quota.scope, &quota.scope_ref) {
             _ if (quota.metric == Metric::Requests) != of_requests => None,
             (scope, Some(named)) => party(scope).filter(|party| *party == named.as_str()),
@@ -254,9 +250,8 @@ pub(crate) async fn count_request(runtime: &Runtime, project: ProjectId, key: Ac
 
 /// Fills in the `current_usage` of a quota as the routes show it. For a budget of each actor it is the project's.
 pub(crate) async fn fill_quota(runtime: &Runtime, shown: &mut Json) -> Result<()> {
-    let stored = runtime.reader.object(shown["id"].as_str().unwrap_or_default()).await?;
-    let Some(record) = stored.and_then(Record::from_object) else { return Ok(()) };
-    let quota = quota_of(runtime, &record)?;
+    let Some(record) = runtime.record(shown["id"].as_str().unwrap_or_default()).await? else { return Ok(()) };
+    let quota: Quota = runtime.open_as(&record)?;
     let subject = quota.scope_ref.as_deref().unwrap_or(record.project.as_str());
     let total = totals::read(runtime, &record.project, subject, quota.window, runtime.now()).await?;
     shown["current_usage"] = match quota.metric {

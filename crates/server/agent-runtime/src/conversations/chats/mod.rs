@@ -31,13 +31,6 @@ struct ChatSettings {
     default_model: Option<String>,
 }
 
-impl ChatSettings {
-    /// Decrypts and parses the properties of a chat or provider.
-    fn from_record(runtime: &Runtime, record: &Record) -> Result<Self> {
-        record.parse(runtime.open(record)?.expose())
-    }
-}
-
 /// Finds and authorises the chat or provider that a request addresses. Also returns the model that the request names.
 async fn target(runtime: &Runtime, caller: &Caller, body: &Body) -> Result<(Record, Permit, Option<String>)> {
     let model = body.model.as_deref();
@@ -73,7 +66,7 @@ async fn provider_of(
     let mut providers = runtime.list(&project, "ai_provider", None, MOST_PROVIDERS).await?;
     if providers.len() > 1 {
         providers.retain(|provider| {
-            ChatSettings::from_record(runtime, provider).is_ok_and(|stored| stored.default_model == model)
+            runtime.open_as::<ChatSettings>(provider).is_ok_and(|stored| stored.default_model == model)
         });
     }
     let [provider] = <[Record; 1]>::try_from(providers).map_err(|_| {
@@ -87,7 +80,7 @@ async fn complete(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let caller = call.caller()?;
     let body = call.body::<Body>()?;
     let (target, permit, model) = Box::pin(target(&runtime, &caller, &body)).await?;
-    let stored = ChatSettings::from_record(&runtime, &target)?;
+    let stored: ChatSettings = runtime.open_as(&target)?;
     let ai_provider_id =
         if target.type_name == "chat" { stored.ai_provider_id } else { Some(target.id.clone()) };
     let binding = Binding { ai_provider_id, model_route_id: None, model: model.or(stored.model) };
@@ -96,7 +89,7 @@ async fn complete(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
         body.stream_options.as_ref().is_some_and(|options| options.include_usage == Some(true));
     let models = Models::from_binding(&runtime, &target.project, &binding).await?;
     let prompt = Box::pin(body.prompt(&runtime, &caller, &target.project, stored.instructions)).await?;
-    runtime.write(move |tx| tx.audit(permit)).await?;
+    runtime.audit(permit).await?;
     let attribution = Attribution::new(&caller, &target.project);
     // Check the quotas before a stream opens, because a refusal is a plain JSON response.
     usage::admit(&runtime, &attribution).await?;

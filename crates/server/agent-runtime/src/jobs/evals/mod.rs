@@ -161,7 +161,7 @@ async fn load_context(runtime: &Runtime, run: Record) -> Result<RunContext> {
     let Agent { output_schema, .. } = agent.parse(version.expose())?;
     let keeps_content = runtime.settings(&run.project).await?.trace_content_mode == TraceContentMode::Full
         && agent.properties::<Agent>()?.trace_content_mode.as_deref() != Some("none");
-    let eval = Secret::new(eval.parse(runtime.open(&eval)?.expose())?);
+    let eval = Secret::new(runtime.open_as(&eval)?);
     Ok(RunContext { run, agent, agent_version, eval_id, eval, output_schema, keeps_content })
 }
 

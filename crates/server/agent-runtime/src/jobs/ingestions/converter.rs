@@ -140,8 +140,7 @@ async fn authenticate(runtime: &Runtime, call: &Call, purpose: Purpose) -> Resul
             "The token is not valid for this address.",
         ));
     }
-    let document =
-        runtime.reader.object(call.id(0)).await?.and_then(Record::from_object).ok_or_else(ended)?;
+    let document = runtime.record(call.id(0)).await?.ok_or_else(ended)?;
     open_attempt(&document, attempt)?;
     Ok((document, attempt.to_owned()))
 }

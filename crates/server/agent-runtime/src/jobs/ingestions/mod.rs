@@ -8,6 +8,7 @@ pub(super) use work::carry_out;
 
 use super::{one_deeper, worker};
 use crate::ingestion::{self, Attempt, Chunking, Plan, media_type};
+use crate::records::shown_without;
 use crate::route::{Call, Reply, Route};
 use crate::{Code, Error, Record, Result, Runtime};
 use formwork_http::Method;
@@ -63,14 +64,8 @@ async fn answer(runtime: &Runtime, mut document: Record, wait: bool) -> Result<R
         document = worker::wait_for_work(runtime, &document, Duration::ZERO).await?.record;
     }
     let status = Ingestion::from_document(&document)?.unwrap_or_default().status;
-    let mut shown = document.shown()?;
-    if let Some(members) = shown.as_object_mut() {
-        members.shift_remove("content");
-        members.insert(
-            "chunk_count".to_owned(),
-            ingestion::status(runtime, &document).await?["chunk_count"].take(),
-        );
-    }
+    let mut shown = shown_without(&document, "content")?;
+    shown["chunk_count"] = ingestion::status(runtime, &document).await?["chunk_count"].take();
     Ok(Reply::Json(if matches!(status, Status::Pending | Status::Processing) { 202 } else { 201 }, shown))
 }
 

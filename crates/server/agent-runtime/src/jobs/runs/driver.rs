@@ -11,6 +11,7 @@ use crate::guardrails::approvals::APPROVAL;
 use crate::guardrails::{self, Approval};
 use crate::jobs::lease::Lease;
 use crate::jobs::set;
+use crate::records::shown_without;
 use crate::{Record, Result, Runtime, Tx};
 use formwork_model::Json;
 use formwork_platform::records::iso;
@@ -194,9 +195,6 @@ async fn suspend_or_finish(
 
 /// Emits an event of the run's life. Its data is the run without its tool context, which may hold credentials.
 fn announce(tx: &mut Tx<'_>, run: &Record, what: &str) -> Result<()> {
-    let mut data = run.shown()?;
-    if let Some(members) = data.as_object_mut() {
-        members.shift_remove("tool_context");
-    }
+    let data = shown_without(run, "tool_context")?;
     emit_about(tx, run, &format!("orchestration_runs.{what}"), &data)
 }

@@ -7,7 +7,6 @@ use super::state::StateSchema;
 use crate::jobs::set;
 use crate::{Error, Record, Result, Runtime, Tx};
 use formwork_model::Json;
-use formwork_store_core::UniqueKey;
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -140,12 +139,8 @@ pub(super) async fn graph_of(runtime: &Runtime, run: &Record) -> Result<Graph> {
     }
     let asked: RunProperties = run.properties()?;
     let facts: RunFacts = run.system_part()?;
-    let value = format!("{}:{}", asked.orchestration_id, facts.orchestration_version);
-    let key = UniqueKey { key: "version".to_owned(), value };
-    let version = runtime.reader.find_object(Some(&run.project), "orchestration_version", &key).await?;
-    let version = version
-        .and_then(Record::from_object)
-        .ok_or_else(|| Error::not_found("orchestration_version", &key.value))?;
+    let number = facts.orchestration_version;
+    let version = runtime.version(&run.project, "orchestration", &asked.orchestration_id, number).await?;
     // `sealed` lists the paths of the version's encrypted values.
     let mut sealed = version.doc["sealed"].as_array().into_iter().flatten();
     if sealed.any(|path| path[1] == "nodes" || path[1] == "edges") {

@@ -75,7 +75,7 @@ async fn start_run(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     if named.is_some() {
         project.clone()?;
     }
-    let found = runtime.reader.object(id).await?.and_then(Record::from_object).filter(|found| {
+    let found = runtime.record(id).await?.filter(|found| {
         let is_there = named.as_ref().is_none_or(|named| named == found.project.as_str());
         found.type_name == "orchestration" && is_there && caller.sees(&found.project)
     });
@@ -187,7 +187,7 @@ async fn resume(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     // The run has no stored starter, so this caller becomes it, and must be allowed to start runs.
     if run.system_part::<RunFacts>()?.caller.is_none() {
         runtime.authorise(&caller, START, &run).await?;
-        let asked: RunProperties = run.parse(runtime.open(&run)?.expose())?;
+        let asked: RunProperties = runtime.open_as(&run)?;
         caller.add_tool_context(&asked.tool_context)?;
         adoption = Some(StartedBy::new(&runtime, &caller, &run.project, &run.id)?);
     }

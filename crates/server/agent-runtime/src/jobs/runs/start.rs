@@ -93,7 +93,7 @@ pub(in crate::jobs) fn check_input(runtime: &Runtime, orchestration: &Record, in
     struct Orchestration {
         input_schema: Option<Json>,
     }
-    let Orchestration { input_schema } = orchestration.parse(runtime.open(orchestration)?.expose())?;
+    let Orchestration { input_schema } = runtime.open_as(orchestration)?;
     let Some(schema) = input_schema else { return Ok(()) };
     let schema = JsonSchema::read(&schema)
         .map_err(|error| Error::invalid(format!("The orchestration's `input_schema` {error}")))?;

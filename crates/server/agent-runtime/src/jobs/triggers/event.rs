@@ -29,7 +29,7 @@ pub(super) async fn admit(
     let HeldEvent { resource_type, resource_id, data } = event;
     // A message is authorised through its conversation.
     let id = if resource_type == work::MESSAGE { data["conversationId"].as_str() } else { None };
-    let subject = runtime.reader.object(id.unwrap_or(resource_id)).await?.and_then(Record::from_object);
+    let subject = runtime.record(id.unwrap_or(resource_id)).await?;
     let unknown = || Error::internal(format!("no permission covers events about a {resource_type}"));
     let (action, srn_type) = read_permission(resource_type).ok_or_else(unknown)?;
     let is_named =

@@ -48,7 +48,7 @@ fn ensure_active(record: &Record, trigger: &Trigger) -> Result<()> {
 
 /// Refuses a firing that could only fail, before it is recorded. `given` is an object or null.
 pub(super) async fn check(runtime: &Runtime, record: &Record, given: &Json) -> Result<()> {
-    let trigger = Trigger::from_record(runtime, record)?;
+    let trigger: Trigger = runtime.open_as(record)?;
     let opened = runtime.open(record)?;
     ensure_active(record, &trigger)?;
     // The creator must still have access. The given input overrides the trigger's own, member by member.
@@ -171,7 +171,7 @@ async fn admitted_input(
 /// Starts the trigger's target as its creator, and waits for the result unless the target is an eval.
 async fn start_target(runtime: &Runtime, lease: &Lease, firing: Record) -> Result<Fired> {
     let record = runtime.get(&firing.project, "trigger", &firing.properties::<Firing>()?.trigger_id).await?;
-    let trigger = Trigger::from_record(runtime, &record)?;
+    let trigger: Trigger = runtime.open_as(&record)?;
     let input = admitted_input(runtime, lease, &record, &trigger, &firing).await?;
     let lineage = Lineage {
         policy_ids: trigger.policy_id.iter().cloned().collect(),

@@ -115,7 +115,7 @@ pub(super) async fn fire_scheduled(runtime: &Runtime, lease: &Lease) -> Result<(
 
 /// Handles an inbound webhook request, which is authenticated by its signature instead of a token.
 async fn receive(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
-    let found = runtime.reader.object(call.id(0)).await?.and_then(Record::from_object);
+    let found = runtime.record(call.id(0)).await?;
     let trigger = found.filter(|found| {
         found.type_name == "trigger"
             && found.properties::<Typed>().is_ok_and(|typed| typed.source == Source::Webhook)

@@ -1,6 +1,5 @@
 //! Triggers and firings as the runtime reads them. Their `input` may hold secrets, and is not part of these types.
 
-use crate::{Record, Result, Runtime};
 use formwork_model::{ActorId, Json};
 use serde::{Deserialize, Serialize};
 
@@ -42,13 +41,6 @@ pub(super) struct Trigger {
     pub(super) action: Option<String>,
     pub(super) policy_id: Option<String>,
     pub(super) active: Option<bool>,
-}
-
-impl Trigger {
-    /// Decrypts and parses a trigger's properties.
-    pub(super) fn from_record(runtime: &Runtime, record: &Record) -> Result<Self> {
-        record.parse(runtime.open(record)?.expose())
-    }
 }
 
 /// The `type` of a trigger, which is never encrypted.
