@@ -193,9 +193,7 @@ async fn settle(
     action: &str,
     decide: impl FnOnce(&mut Exception, String) + Send + 'static,
 ) -> Result<Reply> {
-    let caller = call.caller()?;
-    let record = runtime.named(&caller, TYPE, call.id(0)).await?;
-    let permit = runtime.authorise(&caller, action, &record).await?;
+    let (caller, record, permit) = call.authorise(runtime, action, TYPE).await?;
     let actor = caller.actor().to_string();
     let changed = runtime.write(move |tx| {
         tx.audit(permit)?;

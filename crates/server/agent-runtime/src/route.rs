@@ -1,8 +1,8 @@
 //! The builder with which each module of the runtime declares its HTTP routes, and the request that a handler gets.
 
-use crate::{Caller, Error, Result, Runtime};
+use crate::{Caller, Error, Permit, Record, Result, Runtime};
 use formwork_http::Method;
-use formwork_model::Json;
+use formwork_model::{Json, ProjectId};
 use formwork_server::{Admission, Parameter};
 use futures_util::future::BoxFuture;
 use serde::de::DeserializeOwned;
@@ -147,6 +147,19 @@ impl Call {
         })
     }
 
+    /// Authorises a mutating action on the object that the path names first. Returns who asks, and that object.
+    pub async fn authorise(
+        &self,
+        runtime: &Runtime,
+        action: &str,
+        type_name: &str,
+    ) -> Result<(Caller, Record, Permit)> {
+        let caller = self.caller()?;
+        let record = runtime.named(&caller, type_name, self.id(0)).await?;
+        let permit = runtime.authorise(&caller, action, &record).await?;
+        Ok((caller, record, permit))
+    }
+
     /// Whether a built-in tool sent the request.
     pub fn is_from_tool(&self) -> bool {
         self.request.carried.is_some()
@@ -169,6 +182,15 @@ impl Call {
             Some("true") => Ok(true),
             Some(_) => Err(Error::invalid(format!("`{name}` must be `true` or `false`"))),
         }
+    }
+
+    /// The project that the body's `project_id` names, else the caller's own.
+    pub fn project(&self, caller: &Caller) -> Result<ProjectId> {
+        #[derive(serde::Deserialize)]
+        struct Within {
+            project_id: Option<String>,
+        }
+        caller.project(self.body::<Within>()?.project_id.as_deref())
     }
 
     /// The body as a type. A field that is null counts as absent.

@@ -97,9 +97,7 @@ pub(crate) fn routes() -> Vec<Route> {
 
 /// Authorises a request to decide on a pending approval, and prepares the decision without storing it.
 async fn prepare_decision(runtime: &Runtime, call: &Call, status: Status) -> Result<Decision> {
-    let caller = call.caller()?;
-    let approval = runtime.named(&caller, APPROVAL, call.id(0)).await?;
-    let permit = runtime.authorise(&caller, RESOLVE, &approval).await?;
+    let (caller, approval, permit) = call.authorise(runtime, RESOLVE, APPROVAL).await?;
     if call.is_from_tool() {
         return Err(Error::wire(ErrorCode::Forbidden, "A tool cannot decide on an approval."));
     }

@@ -121,9 +121,7 @@ fn summary(outcome: &Outcome) -> Result<Json> {
 
 /// Handles `POST /conversations/{id}/generate`: runs the given agent on the conversation, and adds its reply.
 async fn generate(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
-    let mut caller = call.caller()?;
-    let conversation = runtime.named(&caller, "conversation", call.id(0)).await?;
-    let permit = runtime.authorise(&caller, GENERATE, &conversation).await?;
+    let (mut caller, conversation, permit) = call.authorise(&runtime, GENERATE, "conversation").await?;
     let Conversation { status, actor_id } = runtime.open_as(&conversation)?;
     if status == Some(Status::Closed) {
         return Err(Error::wire(

@@ -145,9 +145,7 @@ fn answer(outcome: &Outcome) -> Result<Json> {
 
 /// Handles `POST /sessions/{id}/generate`.
 async fn generate(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
-    let mut caller = call.caller()?;
-    let session = runtime.named(&caller, "session", call.id(0)).await?;
-    let permit = runtime.authorise(&caller, SEND, &session).await?;
+    let (mut caller, session, permit) = call.authorise(&runtime, SEND, "session").await?;
     let body: Body = call.body()?;
     caller.add_tool_context(&body.tool_context)?;
     let delivery = Delivery::new(&call, &body, json!({ "status": "accepted", "session_id": session.id }))?;
@@ -164,9 +162,7 @@ struct Submitted {
 
 /// Handles `POST /sessions/{id}/tool-outputs`: resumes a paused generation with the results of the client's tools.
 async fn submit(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
-    let caller = call.caller()?;
-    let session = runtime.named(&caller, "session", call.id(0)).await?;
-    let permit = runtime.authorise(&caller, SUBMIT, &session).await?;
+    let (caller, session, permit) = call.authorise(&runtime, SUBMIT, "session").await?;
     ensure_session_open(&session, runtime.now())?;
     let Submitted { generation_id: id, tool_outputs } = call.body()?;
     let is_expected = session.system_part::<SessionState>()?.generation_id.as_ref() == Some(&id);

@@ -119,9 +119,7 @@ async fn apply_lineage(runtime: &Runtime, body: &Body, agent: &Record, caller: &
 
 /// Handles `POST /agents/{id}/generate`. Without `wait` or `stream`, it responds with 202 and runs in the background.
 async fn generate(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
-    let mut caller = call.caller()?;
-    let agent = runtime.named(&caller, "agent", call.id(0)).await?;
-    let permit = runtime.authorise(&caller, GENERATE, &agent).await?;
+    let (mut caller, agent, permit) = call.authorise(&runtime, GENERATE, "agent").await?;
     let body: Body = call.body()?;
     context::refuse_reserved(&body.tool_context)?;
     caller.add_tool_context(&body.tool_context)?;
@@ -172,9 +170,7 @@ struct Submitted {
 
 /// Handles the `tool-outputs` route: resumes a paused generation of the agent.
 async fn submit(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
-    let caller = call.caller()?;
-    let agent = runtime.named(&caller, "agent", call.id(0)).await?;
-    let permit = runtime.authorise(&caller, GENERATE, &agent).await?;
+    let (caller, agent, permit) = call.authorise(&runtime, GENERATE, "agent").await?;
     let generation = runtime.find(&agent.project, store::GENERATION, call.id(1)).await?;
     let generation = generation.filter(|generation| {
         Origin::from_generation(generation).is_ok_and(|origin| origin.agent_id == agent.id)

@@ -48,9 +48,7 @@ async fn authorise_sources(runtime: &Runtime, caller: &Caller, record: &Record) 
 
 /// Handles `POST /guardrails/{id}/evaluate`.
 async fn evaluate(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
-    let caller = call.caller()?;
-    let guardrail = runtime.named(&caller, "guardrail", call.id(0)).await?;
-    let permit = runtime.authorise(&caller, EVALUATE, &guardrail).await?;
+    let (caller, guardrail, permit) = call.authorise(&runtime, EVALUATE, "guardrail").await?;
     let Body { args, guardrail_context, tool_id } = call.body()?;
     let tool = match &tool_id {
         Some(id) => Some(runtime.readable(&caller, "tools:GetTool", "tool", id).await?),

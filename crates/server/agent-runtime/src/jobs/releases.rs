@@ -3,9 +3,8 @@
 
 use super::{evals, schema, set};
 use crate::route::{Call, Reply, Route};
-use crate::{Code, Error, Permit, Record, Result, Runtime, Tx};
+use crate::{Code, Error, Record, Result, Runtime, Tx};
 use formwork_http::Method;
-use formwork_model::ActorId;
 use formwork_platform::work::{find_version, restore_version};
 use formwork_store_core::ListQuery;
 use serde::{Deserialize, Serialize};
@@ -74,17 +73,9 @@ pub(super) fn routes() -> Vec<Route> {
     [set, promote, abort].map(finish).into()
 }
 
-/// Loads the agent in the path, and authorises a change to its release.
-async fn authorise_release(runtime: &Runtime, call: &Call) -> Result<(Record, Permit, ActorId)> {
-    let caller = call.caller()?;
-    let agent = runtime.named(&caller, "agent", call.id(0)).await?;
-    let permit = runtime.authorise(&caller, ACTION, &agent).await?;
-    Ok((agent, permit, caller.actor().clone()))
-}
-
 /// Starts or replaces an agent's release.
 async fn set_release(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
-    let (agent, permit, _) = authorise_release(&runtime, &call).await?;
+    let (_, agent, permit) = call.authorise(&runtime, ACTION, "agent").await?;
     let release: Release = call.body()?;
     if release.canary_percent > 100 {
         return Err(Error::invalid("`canary_percent` must be an integer from 0 to 100"));
@@ -121,7 +112,7 @@ fn version(tx: &mut Tx<'_>, agent: &Record, number: u64) -> Result<Record> {
 /// Ends the release, and makes the canary (if `promotes`) or the stable version current. A promotion must pass its
 /// gate.
 async fn end(runtime: Arc<Runtime>, call: Call, promotes: bool) -> Result<Reply> {
-    let (agent, permit, actor) = authorise_release(&runtime, &call).await?;
+    let (caller, agent, permit) = call.authorise(&runtime, ACTION, "agent").await?;
     let changed = runtime.write(move |tx| {
         let agent = tx.get(&agent.project, "agent", &agent.id)?;
         let Versions { version: current, active_release } = agent.system_part()?;
@@ -135,7 +126,7 @@ async fn end(runtime: Arc<Runtime>, call: Call, promotes: bool) -> Result<Reply>
         let mut agent = store(tx, &agent, None)?;
         if current != Some(chosen) {
             let chosen = version(tx, &agent, chosen)?;
-            agent.object = restore_version(tx.raw, tx.env, agent.object, &chosen, &actor)?;
+            agent.object = restore_version(tx.raw, tx.env, agent.object, &chosen, caller.actor())?;
         }
         // Record on the current version which eval run justified its promotion.
         if let Some(run) = passed {

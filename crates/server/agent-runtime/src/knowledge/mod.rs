@@ -180,12 +180,8 @@ async fn rank_passages(
 
 /// Handles `POST /knowledge/search`.
 async fn search_route(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
-    #[derive(Deserialize)]
-    struct Within {
-        project_id: Option<String>,
-    }
     let caller = call.caller()?;
-    let project = caller.project(call.body::<Within>()?.project_id.as_deref())?;
+    let project = call.project(&caller)?;
     drop(runtime.authorise_any(&caller, SEARCH, &project, "knowledge").await?);
     // Fails with 404 if the project does not exist.
     runtime.settings(&project).await?;

@@ -304,9 +304,7 @@ struct Body {
 
 /// Handles `POST /tools/{id}/call`.
 async fn call_route(runtime: Arc<Runtime>, request: Call) -> Result<Reply> {
-    let mut caller = request.caller()?;
-    let tool = runtime.named(&caller, "tool", request.id(0)).await?;
-    let permit = runtime.authorise(&caller, CALL, &tool).await?;
+    let (mut caller, tool, permit) = request.authorise(&runtime, CALL, "tool").await?;
     let Body { action, input, tool_context } = request.body()?;
     context::refuse_reserved(&tool_context)?;
     caller.add_tool_context(&tool_context)?;

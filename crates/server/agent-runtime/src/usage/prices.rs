@@ -204,9 +204,7 @@ async fn of_provider(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
 
 /// Sets an AI provider's own prices.
 async fn set_of_provider(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
-    let caller = call.caller()?;
-    let provider = runtime.named(&caller, "ai_provider", call.id(0)).await?;
-    let permit = runtime.authorise(&caller, SET_PROVIDER, &provider).await?;
+    let (_, provider, permit) = call.authorise(&runtime, SET_PROVIDER, "ai_provider").await?;
     set_all(&runtime, &call, Some(provider), permit.0).await
 }
 

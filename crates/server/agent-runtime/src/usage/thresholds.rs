@@ -58,12 +58,8 @@ pub(super) fn check(tx: &mut Tx<'_>, project: &ProjectId, now: Timestamp) -> Res
 }
 
 async fn create(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
-    #[derive(Deserialize)]
-    struct Within {
-        project_id: Option<String>,
-    }
     let caller = call.caller()?;
-    let project = caller.project(call.body::<Within>()?.project_id.as_deref())?;
+    let project = call.project(&caller)?;
     let permit = runtime.authorise_any(&caller, MANAGE, &project, "usage").await?;
     // Fails with 404 if the project does not exist.
     runtime.settings(&project).await?;

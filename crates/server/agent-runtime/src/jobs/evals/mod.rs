@@ -51,9 +51,7 @@ async fn run_eval(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
         #[serde(flatten)]
         asked: EvalRunProperties,
     }
-    let caller = call.caller()?;
-    let eval = runtime.named(&caller, "eval", call.id(0)).await?;
-    let permit = runtime.authorise(&caller, RUN, &eval).await?;
+    let (caller, eval, permit) = call.authorise(&runtime, RUN, "eval").await?;
     let Body { project_id, asked } = call.body()?;
     for (name, named, own) in
         [("eval_id", &asked.eval_id, &*eval.id), ("project_id", &project_id, eval.project.as_str())]

@@ -66,9 +66,7 @@ async fn fire(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
         input: Option<Map<String, Json>>,
         wait: Option<bool>,
     }
-    let caller = call.caller()?;
-    let trigger = runtime.named(&caller, "trigger", call.id(0)).await?;
-    let permit = runtime.authorise(&caller, FIRE, &trigger).await?;
+    let (caller, trigger, permit) = call.authorise(&runtime, FIRE, "trigger").await?;
     if let Some(first) = &caller.lineage.trigger_id {
         let message = format!("Work that trigger '{first}' started cannot fire a trigger.");
         return Err(Error::new(Code::TriggerRecursionForbidden, message));
