@@ -8,7 +8,7 @@ mod outside;
 mod spent;
 
 pub use approvals::{Approval, ApprovalSubject, EXPIRES_IN, Filing, Proposed, Status};
-pub use outside::{HeldCall, Judged, call_approved, try_call};
+pub use outside::{Judged, try_call};
 
 pub(crate) use decide::Decision;
 pub(crate) use dry_run::routes;

@@ -3,7 +3,7 @@
 //!
 //! A decision on an approval starts a follow-up generation.
 
-use super::approval::decided;
+use super::approval::{blocked, decided};
 use super::execution::{Effects, Execution};
 use crate::Result;
 use crate::generation::{self, ApprovalProgress, Request, after_approvals};
@@ -109,11 +109,7 @@ impl Execution<'_> {
                 self.await_approvals(&first, ids)
             }
             ApprovalProgress::Refused { approval_id, approval } => Ok(decided(&approval_id, &approval)),
-            ApprovalProgress::Blocked(told) => {
-                let decision =
-                    if told["status"] == "tripwire" { Decision::Tripwire } else { Decision::Blocked };
-                Ok(NodeOutcome::Decided(decision, told))
-            }
+            ApprovalProgress::Blocked(told) => Ok(blocked(told)),
             ApprovalProgress::Done(outcome) => {
                 Ok(NodeOutcome::Decided(Decision::Approved, self.artifact(*outcome)))
             }

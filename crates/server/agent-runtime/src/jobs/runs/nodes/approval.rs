@@ -34,6 +34,12 @@ pub(super) fn decided(id: &str, approval: &Approval) -> NodeOutcome {
     NodeOutcome::Decided(decision, artifact)
 }
 
+/// The result of a node whose call a guardrail has stopped. `told` is `{status, guardrail_id, reason}`.
+pub(super) fn blocked(told: Json) -> NodeOutcome {
+    let decision = if told["status"] == "tripwire" { Decision::Tripwire } else { Decision::Blocked };
+    NodeOutcome::Decided(decision, told)
+}
+
 impl Execution<'_> {
     /// Creates the node's approval and waits for it, or returns the decision once there is one.
     pub(super) async fn approval(&self, effects: &mut Effects) -> Result<NodeOutcome> {

@@ -1,7 +1,7 @@
 //! Executes the `tool` and `poll` nodes of an orchestration run. Guardrails may block a tool call, or hold it for a
 //! person's approval.
 
-use super::approval::decided;
+use super::approval::{blocked, decided};
 use super::execution::{Effects, Execution};
 use crate::guardrails::{self, Approval, Judged, Status};
 use crate::jobs::runs::graph::Decision;
@@ -46,22 +46,15 @@ impl Execution<'_> {
         let is_approved = approved.is_some();
         let tool = permitted_tool(runtime, &caller, &self.run.project, &self.node.tool_id).await?;
         let call = self.invocation(approved.unwrap_or_else(|| self.task.input.clone()), self.key());
-        let judged = if is_approved {
-            Box::pin(guardrails::call_approved(runtime, &caller, &tool, call)).await?
-        } else {
-            Box::pin(guardrails::try_call(runtime, &caller, &tool, call, &self.approval_id())).await?
-        };
+        let approval_id = (!is_approved).then(|| self.approval_id());
+        let judged =
+            guardrails::try_call(runtime, &caller, &tool, call, self.subject(), approval_id.as_deref());
         // The node's result is an object or a list, so any other value is wrapped.
-        let artifact = match judged {
+        let artifact = match Box::pin(judged).await? {
             Judged::Allowed(result @ (Json::Object(_) | Json::Array(_))) => result,
             Judged::Allowed(result) => json!({ "result": result }),
-            Judged::Blocked { label, told } => {
-                let decision = if label == "tripwire" { Decision::Tripwire } else { Decision::Blocked };
-                return Ok(NodeOutcome::Decided(decision, told));
-            }
-            Judged::NeedsApproval(held) => {
-                return self.file(held.filing(self.subject(), runtime.now()), effects).await;
-            }
+            Judged::Blocked(told) => return Ok(blocked(told)),
+            Judged::NeedsApproval(filing) => return self.file(*filing, effects).await,
         };
         self.ensure_no_pending_agent_approval().await?;
         Ok(if is_approved {
