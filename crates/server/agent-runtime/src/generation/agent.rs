@@ -6,7 +6,7 @@ use crate::whole::Whole;
 use crate::{Record, Result};
 use formwork_model::{Json, Secret};
 use formwork_secret::Wipe;
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
 /// How many follow-up generations one request may lead to, unless `maxChainGenerations` says otherwise.
@@ -86,17 +86,18 @@ enum StopCondition {
 
 /// An agent's current version and active release, from the server-maintained (`system`) part of its record.
 #[derive(Deserialize)]
-pub(super) struct Versions {
-    pub(super) version: Option<u64>,
-    pub(super) active_release: Option<Release>,
+pub(crate) struct Versions {
+    pub(crate) version: Option<u64>,
+    pub(crate) active_release: Option<Release>,
 }
 
 /// A canary release, which splits requests between two versions of an agent.
-#[derive(Deserialize)]
-pub(super) struct Release {
-    stable_version: u64,
-    canary_version: u64,
-    canary_percent: f64,
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Release {
+    pub(crate) stable_version: u64,
+    pub(crate) canary_version: u64,
+    pub(crate) canary_percent: u64,
+    pub(crate) promotion_gate: Option<String>,
 }
 
 impl Release {
@@ -107,7 +108,7 @@ impl Release {
             None => formwork_secret::random_bytes(),
         };
         let percentile = u32::from_be_bytes([drawn[0], drawn[1], drawn[2], drawn[3]]) % 100;
-        if f64::from(percentile) < self.canary_percent { self.canary_version } else { self.stable_version }
+        if u64::from(percentile) < self.canary_percent { self.canary_version } else { self.stable_version }
     }
 }
 
@@ -247,15 +248,16 @@ mod tests {
 
     #[test]
     fn a_release_splits_subjects_by_its_percentage_and_keeps_each_on_its_side() {
-        let canaries = |canary_percent: f64| {
-            let release = Release { stable_version: 1, canary_version: 2, canary_percent };
+        let canaries = |canary_percent: u64| {
+            let release =
+                Release { stable_version: 1, canary_version: 2, canary_percent, promotion_gate: None };
             (0..1000)
                 .filter(|n| release.pick("agent_1", Some(&format!("actor_{n}"))) == 2)
                 .collect::<Vec<_>>()
         };
-        assert_eq!((canaries(0.0).len(), canaries(100.0).len()), (0, 1000));
-        let few = canaries(20.0);
-        let more = canaries(50.0);
+        assert_eq!((canaries(0).len(), canaries(100).len()), (0, 1000));
+        let few = canaries(20);
+        let more = canaries(50);
         assert!((150..250).contains(&few.len()), "{}", few.len());
         assert!(few.iter().all(|actor| more.contains(actor)));
     }

@@ -23,7 +23,7 @@ mod types;
 mod unfinished;
 
 pub use afterwards::{ApprovalProgress, after_approvals};
-pub(crate) use agent::context_size;
+pub(crate) use agent::{Release, Versions, context_size};
 pub(crate) use messages::Role;
 pub use messages::read_messages;
 pub(crate) use routes::routes;
@@ -40,7 +40,7 @@ use crate::models::{Message, Models, ToolCall};
 use crate::route::Reply;
 use crate::usage::{self, Attribution};
 use crate::{Caller, Code, Error, Record, Result, Runtime, Tx};
-use agent::{Agent, Versions};
+use agent::Agent;
 use formwork_model::{ErrorCode, Json};
 use formwork_platform::records::new_id;
 use futures_util::{StreamExt as _, stream};

@@ -26,15 +26,13 @@ pub(crate) use runs::{approval_decided as wake_run, go_on as continue_run};
 pub use worker::send_due_deliveries;
 pub(crate) use worker::serve;
 
+use crate::depth::DEPTH;
 use crate::route::Route;
 use crate::{Caller, Code, Error, Record, Result, Runtime, StoredCaller, Tx, generation};
 use formwork_model::{InstanceKey, Json, ProjectId};
 use formwork_server::Shutdown;
 use serde::Deserialize;
 use serde_json::json;
-
-/// How many levels of work a request from outside may start.
-const MAX_CALL_DEPTH: u32 = 10;
 
 pub(crate) fn routes() -> Vec<Route> {
     let topics = [
@@ -70,7 +68,7 @@ fn derived_id(key: &InstanceKey, prefix: &str, cause: &str) -> String {
 /// end.
 fn one_deeper(caller: &Caller, project: &ProjectId) -> Result<StoredCaller> {
     let mut stored = caller.stored(project);
-    let left = stored.lineage.depth_left.unwrap_or(MAX_CALL_DEPTH).checked_sub(1).ok_or_else(|| {
+    let left = stored.lineage.depth_left.unwrap_or(DEPTH).checked_sub(1).ok_or_else(|| {
         let message = "Runs and agents are nested too deeply. Check for an orchestration that starts itself.";
         Error::new(Code::MaxCallDepthExceeded, message)
     })?;
@@ -155,10 +153,13 @@ async fn call_tool(
     Box::pin(crate::tools::call(runtime, caller, &tool, call)).await
 }
 
-/// The error for a generation that calls a client tool in background work, which has no client.
-fn needs_client(outcome: &generation::Outcome) -> Error {
+/// Fails if a generation has called a client tool, since background work has no client.
+fn ensure_needs_no_client(outcome: &generation::Outcome) -> Result<()> {
+    if outcome.pending.is_empty() {
+        return Ok(());
+    }
     let message = "The agent called a client tool, which background work cannot answer. Remove the tool from the agent.";
-    Error::new(Code::GenerationRequiresAction, message).with("generation_id", &*outcome.generation_id)
+    Err(Error::new(Code::GenerationRequiresAction, message).with("generation_id", &*outcome.generation_id))
 }
 
 /// A reference to one of the platform's schemas in the OpenAPI document.

@@ -2,33 +2,18 @@
 //! that the canary must pass first.
 
 use super::{evals, schema, set};
+use crate::generation::{Release, Versions};
 use crate::route::{Call, Reply, Route};
 use crate::{Code, Error, Record, Result, Runtime, Tx};
 use formwork_http::Method;
 use formwork_platform::work::{find_version, restore_version};
 use formwork_store_core::ListQuery;
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 use serde_json::json;
 use std::sync::Arc;
 
 const ACTION: &str = "agents:SetAgentRelease";
 const PAGE: usize = 200;
-
-#[derive(Serialize, Deserialize)]
-struct Release {
-    stable_version: u64,
-    canary_version: u64,
-    canary_percent: u64,
-    promotion_gate: Option<String>,
-}
-
-/// The fields of an agent's system part that releases read and write.
-#[derive(Serialize, Deserialize)]
-struct Versions {
-    #[serde(skip_serializing)]
-    version: Option<u64>,
-    active_release: Option<Release>,
-}
 
 #[derive(Deserialize)]
 struct Eval {
@@ -37,7 +22,7 @@ struct Eval {
 
 /// Sets or clears the agent's active release.
 fn store(tx: &mut Tx<'_>, agent: &Record, active_release: Option<Release>) -> Result<Record> {
-    set(tx, agent, json!(Versions { version: None, active_release }))
+    set(tx, agent, json!({ "active_release": active_release }))
 }
 
 pub(super) fn routes() -> Vec<Route> {

@@ -123,13 +123,6 @@ fn causes_of(record: &Record) -> Result<Vec<String>, UnreadableRecord> {
     Ok(Vec::new())
 }
 
-/// The part of a run that says whether it waits for a person.
-#[derive(Deserialize)]
-#[serde(tag = "status", rename_all = "snake_case")]
-enum Resting {
-    AwaitingInput,
-}
-
 /// A record that somebody waited for.
 pub(super) struct AwaitedWork {
     pub(super) record: Record,
@@ -158,7 +151,7 @@ pub(super) async fn wait_for_work(
         let is_stopping = runtime.stopping.is_triggered();
         if is_stopping || (entry.claim.is_none() && !wait.is_zero()) {
             let record = read().await?;
-            if record.system_part::<Resting>().is_ok() {
+            if record.system("status") == "awaiting_input" {
                 return Ok(AwaitedWork { record, goes_on: None });
             }
             if is_stopping || wait > patience {

@@ -3,7 +3,7 @@
 use super::record::{Case, Eval, Item, ItemMetadata, ItemResult, Score, Scorer};
 use super::scoring::{self, Reply};
 use crate::generation::{self, Request};
-use crate::jobs::{ask, call_tool, needs_client, starter};
+use crate::jobs::{ask, call_tool, ensure_needs_no_client, starter};
 use crate::models::{self, Binding, Message, Prompt};
 use crate::tools::Invocation;
 use crate::usage::Attribution;
@@ -78,9 +78,7 @@ async fn score(
     };
     let outcome = ask(runtime, &caller, agent, request).await?;
     result.generation_id = Some(outcome.generation_id.clone());
-    if !outcome.pending.is_empty() {
-        return Err(needs_client(&outcome));
-    }
+    ensure_needs_no_client(&outcome)?;
     result.output = setting.keeps_content.then(|| outcome.content.clone());
     if let Some(approval) = outcome.approvals.first() {
         let message =

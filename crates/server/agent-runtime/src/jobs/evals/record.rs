@@ -3,7 +3,8 @@
 //! An eval tests an agent on each item of a dataset. The `system` part of a record holds the fields that the server
 //! writes.
 
-use formwork_model::{ActorId, Json};
+use crate::StoredCaller;
+use formwork_model::Json;
 use formwork_secret::Wipe;
 use serde::{Deserialize, Serialize};
 use serde_json::Map;
@@ -100,14 +101,9 @@ pub(in crate::jobs) struct EvalRunFacts {
     pub(super) completed_count: u64,
     pub(super) errored_count: u64,
     pub(super) started_at: Option<String>,
-    pub(super) caller: Option<Starter>,
+    pub(super) caller: Option<StoredCaller>,
     pub(in crate::jobs) passed: bool,
     status: String,
-}
-
-#[derive(Deserialize)]
-pub(super) struct Starter {
-    pub(super) actor: ActorId,
 }
 
 impl EvalRunFacts {

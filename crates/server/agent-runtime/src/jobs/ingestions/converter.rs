@@ -6,7 +6,7 @@
 use super::work::{Backing, bytes_of};
 use crate::generation::Request;
 use crate::ingestion::{self, Attempt, Converted, Converter, Delivery, Pages, Purpose, Rule};
-use crate::jobs::{ask, call_tool, needs_client};
+use crate::jobs::{ask, call_tool, ensure_needs_no_client};
 use crate::models::{Image, Message};
 use crate::route::{Call, Reply, Route};
 use crate::tools::Invocation;
@@ -119,9 +119,7 @@ async fn of_agent(
     // `extract: false` keeps the file's content out of the agent's memory.
     let request = Request { messages: vec![message], extract: Some(false), ..Request::default() };
     let outcome = ask(runtime, caller, &agent, request).await?;
-    if !outcome.pending.is_empty() {
-        return Err(needs_client(&outcome));
-    }
+    ensure_needs_no_client(&outcome)?;
     if outcome.finish_reason != "stop" || !outcome.approvals.is_empty() {
         return Err(Error::new(Code::ConverterFailed, "The agent stopped before the end of the text."));
     }

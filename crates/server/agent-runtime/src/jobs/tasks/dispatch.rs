@@ -3,7 +3,7 @@
 //! The action calls an agent or a tool, or starts an orchestration run.
 
 use crate::generation::{self, ApprovalProgress, Outcome, Request};
-use crate::jobs::{ask, authorise_work, call_tool, needs_client, runs};
+use crate::jobs::{ask, authorise_work, call_tool, ensure_needs_no_client, runs};
 use crate::tools::Invocation;
 use crate::{Caller, Code, Error, Record, Result, Runtime, StoredCaller, egress, logic};
 use formwork_model::{ErrorCode, Json};
@@ -130,9 +130,7 @@ fn messages(input: &Json) -> Json {
 
 /// Converts the outcome of an agent's run into the attempt's result, or into a wait for its approvals.
 fn step_from_outcome(outcome: Outcome) -> Result<Step> {
-    if !outcome.pending.is_empty() {
-        return Err(needs_client(&outcome));
-    }
+    ensure_needs_no_client(&outcome)?;
     let response_messages = outcome.shown_messages();
     let Outcome { generation_id, model, content, finish_reason, object, approvals, .. } = outcome;
     let generation_id = Some(generation_id);

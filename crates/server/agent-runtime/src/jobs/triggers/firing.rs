@@ -119,8 +119,8 @@ pub(in crate::jobs) async fn carry_out(runtime: &Runtime, lease: &Lease) -> Resu
         Err(_) if runtime.stopping.is_triggered() => return lease.release(runtime).await,
         Err(error) => (Json::Null, error.to_json()),
         Ok(mut fired) => {
-            fired.output = abridged(fired.output);
-            (json!(fired), fired.error)
+            fired.started.output = abridged(fired.started.output);
+            (json!(fired), fired.started.error)
         }
     };
     lease
@@ -183,13 +183,7 @@ async fn start_target(runtime: &Runtime, lease: &Lease, firing: Record) -> Resul
     let target = target(runtime, &record, &trigger).await?;
     let target_type = trigger.target_type;
     let input = input.expose();
-    let fired = |result_id, Started { status, output, error }| Fired {
-        target_type,
-        result_id,
-        status,
-        output,
-        error,
-    };
+    let fired = |result_id, started| Fired { target_type, result_id, started };
     match target_type {
         TargetType::Tool => {
             let output = call(runtime, &caller, &trigger, &firing, input).await?;

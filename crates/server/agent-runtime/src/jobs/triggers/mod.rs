@@ -22,7 +22,7 @@ use serde::Deserialize;
 use serde_json::{Map, json};
 use std::sync::Arc;
 use std::time::Duration;
-use types::{Firing, Source, TriggerState, Typed};
+use types::{Firing, TriggerState};
 
 const FIRE: &str = "triggers:FireTrigger";
 /// The largest body of an inbound request.
@@ -114,10 +114,8 @@ pub(super) async fn fire_scheduled(runtime: &Runtime, lease: &Lease) -> Result<(
 /// Handles an inbound webhook request, which is authenticated by its signature instead of a token.
 async fn receive(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let found = runtime.record(call.id(0)).await?;
-    let trigger = found.filter(|found| {
-        found.type_name == "trigger"
-            && found.properties::<Typed>().is_ok_and(|typed| typed.source == Source::Webhook)
-    });
+    // The `type` of a trigger is never encrypted.
+    let trigger = found.filter(|found| found.type_name == "trigger" && found.text("type") == Some("webhook"));
     let trigger = trigger.ok_or_else(|| Error::not_found("trigger", call.id(0)))?;
     if call.request.raw.len() > LARGEST {
         return Err(Error::new(Code::PayloadTooLarge, format!("The body may have at most {LARGEST} bytes")));

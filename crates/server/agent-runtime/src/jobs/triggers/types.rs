@@ -3,16 +3,6 @@
 use formwork_model::{ActorId, Json};
 use serde::{Deserialize, Serialize};
 
-/// The way in which a trigger is fired.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub(super) enum Source {
-    Manual,
-    Webhook,
-    Schedule,
-    Event,
-}
-
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum TargetType {
@@ -41,13 +31,6 @@ pub(super) struct Trigger {
     pub(super) action: Option<String>,
     pub(super) policy_id: Option<String>,
     pub(super) active: Option<bool>,
-}
-
-/// The `type` of a trigger, which is never encrypted.
-#[derive(Deserialize)]
-pub(super) struct Typed {
-    #[serde(rename = "type")]
-    pub(super) source: Source,
 }
 
 /// The system part of a trigger.
@@ -102,19 +85,17 @@ pub(super) struct HeldEvent {
 pub(super) struct Fired {
     pub(super) target_type: TargetType,
     pub(super) result_id: Option<String>,
-    pub(super) status: String,
-    pub(super) output: Json,
-    /// Why the target failed, or null.
-    #[serde(skip)]
-    pub(super) error: Json,
+    #[serde(flatten)]
+    pub(super) started: Started,
 }
 
 /// The fields of a run or an eval run that a firing reports.
-#[derive(Deserialize)]
+#[derive(Serialize, Deserialize)]
 pub(super) struct Started {
     pub(super) status: String,
     #[serde(default)]
     pub(super) output: Json,
-    #[serde(default)]
+    /// Why the target failed, or null.
+    #[serde(default, skip_serializing)]
     pub(super) error: Json,
 }

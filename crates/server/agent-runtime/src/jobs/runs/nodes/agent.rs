@@ -11,7 +11,7 @@ use crate::guardrails::approvals::APPROVAL;
 use crate::jobs::lease::after;
 use crate::jobs::runs::graph::Decision;
 use crate::jobs::runs::progress::NodeOutcome;
-use crate::jobs::{ask, needs_client};
+use crate::jobs::{ask, ensure_needs_no_client};
 use crate::models::Message;
 use formwork_model::Json;
 use formwork_platform::work::approvals::withdraw_all;
@@ -31,9 +31,7 @@ impl Execution<'_> {
         if effects.approvals.is_empty() {
             let outcome = self.generate().await?;
             effects.generation = Some((outcome.trace_id.clone(), outcome.tokens));
-            if !outcome.pending.is_empty() {
-                return Err(needs_client(&outcome));
-            }
+            ensure_needs_no_client(&outcome)?;
             if outcome.approvals.is_empty() {
                 return Ok(NodeOutcome::Done(self.artifact(outcome)));
             }
