@@ -12,7 +12,7 @@ use formwork_store_core::{DomainError, DomainTx, StoredObject};
 use serde_json::Map;
 
 pub use crate::ids::new_id;
-pub use crate::json_logic::{is_true, text as text_of};
+pub use crate::json_logic::{Unevaluated, evaluate, is_true, map as evaluate_mapping, text as text_of};
 pub use crate::marks::{PAUSED, PURGED, RUNNING, UNFINISHED, marked};
 pub use crate::types::session::end_reply;
 pub use crate::view::iso;
@@ -72,30 +72,6 @@ pub fn rewrite(
     crate::rewrite::rewrite(tx, Env::new(key), object, |document| {
         change(&mut document.properties, &mut document.system);
     })
-}
-
-/// The value of a JSON Logic expression, within a bounded cost.
-///
-/// # Errors
-/// Why it has none, as the end of a sentence. The data is not quoted.
-pub fn evaluate(logic: &Json, data: &Json) -> Result<Json, String> {
-    crate::json_logic::evaluate(logic, data, false).map_err(|error| error.to_string())
-}
-
-/// The same for an expression of a run, where the member `result` of a list is that list.
-///
-/// # Errors
-/// As for [`evaluate`].
-pub fn evaluate_in_run(logic: &Json, data: &Json) -> Result<Json, String> {
-    crate::json_logic::evaluate(logic, data, true).map_err(|error| error.to_string())
-}
-
-/// The same for a mapping, in a run or outside one.
-///
-/// # Errors
-/// As for [`evaluate`].
-pub fn evaluate_mapping(mapping: &Json, data: &Json, is_in_run: bool) -> Result<Json, String> {
-    crate::json_logic::map(mapping, data, is_in_run).map_err(|error| error.to_string())
 }
 
 /// The variables that a JSON Logic expression reads.

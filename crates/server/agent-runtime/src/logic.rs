@@ -5,8 +5,10 @@ use formwork_model::Json;
 use formwork_platform::records;
 use serde_json::Map;
 
+pub use records::text_of as text;
+
 /// Converts an evaluation problem to `EXPRESSION_FAILED`.
-fn evaluated(value: Result<Json, String>) -> Result<Json> {
+fn evaluated(value: Result<Json, records::Unevaluated>) -> Result<Json> {
     value.map_err(|problem| {
         Error::new(Code::ExpressionFailed, format!("An expression cannot be evaluated: {problem}"))
     })
@@ -14,17 +16,12 @@ fn evaluated(value: Result<Json, String>) -> Result<Json> {
 
 /// The value of an expression.
 pub fn evaluate(expression: &Json, data: &Json) -> Result<Json> {
-    evaluated(records::evaluate(expression, data))
+    evaluated(records::evaluate(expression, data, false))
 }
 
 /// Whether the value of an expression is true by the rules of JSON Logic.
 pub fn holds(expression: &Json, data: &Json) -> Result<bool> {
     evaluate(expression, data).map(|value| records::is_true(&value))
-}
-
-/// A value as a string, as `cat` writes it.
-pub fn text(value: &Json) -> String {
-    records::text_of(value)
 }
 
 /// The value of a mapping. An object whose only key names an operator is evaluated, at any depth; everything else is
@@ -41,7 +38,7 @@ pub fn in_run(mapping: &Json, data: &Json) -> Result<Json> {
 
 /// [`holds`] in an orchestration run.
 pub fn holds_in_run(expression: &Json, data: &Json) -> Result<bool> {
-    evaluated(records::evaluate_in_run(expression, data)).map(|value| records::is_true(&value))
+    evaluated(records::evaluate(expression, data, true)).map(|value| records::is_true(&value))
 }
 
 /// [`map`] key by key: a key that happens to name an operator is still a key.

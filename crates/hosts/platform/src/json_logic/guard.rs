@@ -14,7 +14,7 @@ const LARGEST_EXACT: u64 = 1 << 53;
 
 /// Why an expression has no answer: the end of a sentence about it.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum Unevaluated {
+pub enum Unevaluated {
     /// It costs too much.
     #[error("it would go through too much data; make what it reads smaller, or the expression simpler")]
     TooCostly,
@@ -42,7 +42,7 @@ pub(crate) fn holds(logic: &Json, data: &Json) -> Result<bool, Unevaluated> {
 ///
 /// # Errors
 /// [`Unevaluated`].
-pub(crate) fn evaluate(logic: &Json, data: &Json, lists_have_result: bool) -> Result<Json, Unevaluated> {
+pub fn evaluate(logic: &Json, data: &Json, lists_have_result: bool) -> Result<Json, Unevaluated> {
     within(MOST_COST, data, lists_have_result, |evaluation, scope| evaluation.whole(logic, scope))
 }
 
@@ -50,7 +50,7 @@ pub(crate) fn evaluate(logic: &Json, data: &Json, lists_have_result: bool) -> Re
 ///
 /// # Errors
 /// [`Unevaluated`].
-pub(crate) fn map(mapping: &Json, data: &Json, lists_have_result: bool) -> Result<Json, Unevaluated> {
+pub fn map(mapping: &Json, data: &Json, lists_have_result: bool) -> Result<Json, Unevaluated> {
     within(MOST_COST, data, lists_have_result, |evaluation, scope| evaluation.mapping(mapping, scope))
 }
 

@@ -10,7 +10,8 @@ mod operators;
 mod paths;
 
 pub use coerce::{is_true, text};
-pub(crate) use guard::{evaluate, holds, inexact_literal, map};
+pub use guard::{Unevaluated, evaluate, map};
+pub(crate) use guard::{holds, inexact_literal};
 
 use crate::findings::Findings;
 use crate::node::Node;

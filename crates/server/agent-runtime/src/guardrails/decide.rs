@@ -2,6 +2,7 @@
 //! expression holds, C needs an approval, and D is blocked. No I/O.
 
 use crate::logic;
+use crate::models::items;
 use crate::whole::Whole;
 use formwork_model::Json;
 use formwork_platform::records::variables;
@@ -91,10 +92,6 @@ pub(super) struct Ruling {
 pub(super) fn variable<'d>(data: &'d Json, path: &str) -> Option<&'d Json> {
     let pointer = format!("/{}", path.replace('~', "~0").replace('/', "~1").replace('.', "/"));
     data.pointer(&pointer).filter(|value| !value.is_null())
-}
-
-fn items(arguments: &Json) -> &[Json] {
-    arguments.as_array().map_or(&[], Vec::as_slice)
 }
 
 /// Evaluates a JSON Logic expression. JSON Logic would compare a missing variable as 0 or an empty string, so reading

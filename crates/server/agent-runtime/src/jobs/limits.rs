@@ -14,7 +14,7 @@ pub(super) fn cut(text: &str, most: usize) -> &str {
 /// A value as it is if it is small, else `{truncated, preview}`.
 pub(super) fn abridged(value: Json) -> Json {
     const MOST: usize = 4000;
-    let text = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+    let text = formwork_model::as_text(&value);
     let preview = cut(&text, MOST);
     if preview.len() == text.len() && depth(&value) <= DEEPEST {
         return value;

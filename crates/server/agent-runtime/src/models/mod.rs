@@ -20,6 +20,7 @@ mod transcript;
 
 pub use crate::usage::Tokens;
 pub use chat::{Completion, Finish, Message, Options, Prompt, ToolCall, ToolChoice, ToolSpec};
+pub(crate) use formwork_model::as_text;
 pub use image::Image;
 pub use reasoning::Reasoning;
 
@@ -75,9 +76,4 @@ pub async fn complete(
 /// The items of a list; none for any other value.
 pub(crate) fn items(value: &Json) -> &[Json] {
     value.as_array().map_or(&[], Vec::as_slice)
-}
-
-/// A text as it is, and any other value as JSON.
-pub(crate) fn as_text(value: &Json) -> String {
-    value.as_str().map_or_else(|| value.to_string(), str::to_owned)
 }
