@@ -1,11 +1,11 @@
 //! Exceptions: failures that nobody was waiting for, kept until a person resolves them.
 
-use crate::listing::{Listing, shown};
+use crate::listing::{Listing, new_object, shown};
 use crate::route::{Call, Reply, Route};
 use crate::{Code, Error, Record, Result, Runtime, Tx};
 use formwork_http::Method;
 use formwork_model::{Json, ProjectId};
-use formwork_platform::records::{iso, new_id};
+use formwork_platform::records::iso;
 use formwork_store_core::{NewObject, ObjectChange, StoredObject, UniqueKey, encode_over};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -144,17 +144,7 @@ impl Occurrence {
             resolved_by: None,
             resolution_note: None,
         });
-        let id = new_id("exc");
-        let type_name = TYPE.to_owned();
-        let project = Some(project.clone());
-        Ok(Some(tx.raw.insert(NewObject {
-            id,
-            type_name,
-            project,
-            doc,
-            keys: vec![key],
-            links: Vec::new(),
-        })?))
+        Ok(Some(tx.raw.insert(NewObject { keys: vec![key], ..new_object(TYPE, "exc", Some(project), doc) })?))
     }
 }
 

@@ -3,8 +3,8 @@
 use crate::route::{Call, Reply, Route};
 use crate::{Caller, Error, Result, Runtime};
 use formwork_model::{Json, ProjectId};
-use formwork_platform::records::iso;
-use formwork_store_core::{Link, ListQuery, StoredObject};
+use formwork_platform::records::{iso, new_id};
+use formwork_store_core::{Link, ListQuery, NewObject, StoredObject};
 use serde_json::json;
 use std::collections::VecDeque;
 
@@ -40,6 +40,18 @@ pub(crate) async fn projects_of(runtime: &Runtime, caller: &Caller) -> Result<Ve
     let keep = |project: StoredObject| all.push(ProjectId::from(project.id));
     scan(runtime, query("project", Vec::new(), None), keep).await?;
     Ok(all)
+}
+
+/// An object with a new id, and without keys or links.
+pub(crate) fn new_object(
+    type_name: &str,
+    id_prefix: &str,
+    project: Option<&ProjectId>,
+    doc: Json,
+) -> NewObject {
+    let id = new_id(id_prefix);
+    let type_name = type_name.to_owned();
+    NewObject { id, type_name, project: project.cloned(), doc, keys: Vec::new(), links: Vec::new() }
 }
 
 /// An object's document, with its id, project and time of creation.

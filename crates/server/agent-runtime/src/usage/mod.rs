@@ -10,10 +10,10 @@ mod window;
 pub use quotas::admit;
 pub(crate) use quotas::{admit_request, count_request, fill_quota};
 
+use crate::listing::new_object;
 use crate::route::Route;
 use crate::{Caller, Result, StoredCaller, Tx};
 use formwork_model::ProjectId;
-use formwork_platform::records::new_id;
 use formwork_store_core::{Link, NewObject};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -175,10 +175,7 @@ pub fn record(tx: &mut Tx<'_>, attribution: &Attribution, used: &ModelUse) -> Re
     let link =
         |field: &&str| Some(Link { field: (*field).to_owned(), to: event[*field].as_str()?.to_owned() });
     let links = INDEXED.iter().filter_map(link).collect();
-    let id = new_id("usage");
-    let type_name = EVENT.to_owned();
-    let project = Some(project.clone());
-    tx.raw.insert(NewObject { id, type_name, project, doc: event, keys: Vec::new(), links })?;
+    tx.raw.insert(NewObject { links, ..new_object(EVENT, "usage", Some(project), event) })?;
     Ok(())
 }
 

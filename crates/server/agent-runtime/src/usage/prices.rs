@@ -2,12 +2,12 @@
 //! the server's price book.
 
 use super::{CACHED, Component, INPUT, METER, ModelUse};
-use crate::listing::{query, scan};
+use crate::listing::{new_object, query, scan};
 use crate::route::{Call, Reply, Route};
 use crate::{Error, Record, Result, Runtime, Tx};
 use formwork_http::Method;
 use formwork_model::{ErrorCode, Json, ProjectId, Timestamp};
-use formwork_platform::records::{iso, new_id};
+use formwork_platform::records::iso;
 use formwork_store_core::{AuditRecord, Link, ListQuery, NewObject, StoredObject, UniqueKey};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -149,16 +149,8 @@ fn set(tx: &mut Tx<'_>, owner: Option<&Record>, mut price: Given, now: Timestamp
         }
         tx.raw.delete(&old.id)?;
     }
-    let id = new_id("price");
-    let type_name = type_name.to_owned();
-    Ok(shown(&tx.raw.insert(NewObject {
-        id,
-        type_name,
-        project,
-        doc,
-        keys: vec![key],
-        links: vec![link],
-    })?))
+    let new = new_object(type_name, "price", project.as_ref(), doc);
+    Ok(shown(&tx.raw.insert(NewObject { keys: vec![key], links: vec![link], ..new })?))
 }
 
 /// A stored price as the API shows it.

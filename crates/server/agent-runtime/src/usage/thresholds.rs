@@ -3,13 +3,13 @@
 use super::totals;
 use super::window::{Metric, Window};
 use crate::events;
-use crate::listing::{Listing, query, shown};
+use crate::listing::{Listing, new_object, query, shown};
 use crate::route::{Call, Reply, Route};
 use crate::{Error, Record, Result, Runtime, Tx};
 use formwork_http::Method;
 use formwork_model::{ProjectId, Timestamp};
-use formwork_platform::records::{iso, new_id};
-use formwork_store_core::{NewObject, ObjectChange, encode_over};
+use formwork_platform::records::iso;
+use formwork_store_core::{ObjectChange, encode_over};
 use serde::{Deserialize, Serialize};
 use serde_json::{Number, json};
 use std::sync::Arc;
@@ -74,11 +74,7 @@ async fn create(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
             )));
         }
         tx.audit(permit)?;
-        let id = new_id("uthr");
-        let type_name = TYPE.to_owned();
-        let project = Some(project);
-        let doc = json!(threshold);
-        Ok(tx.raw.insert(NewObject { id, type_name, project, doc, keys: Vec::new(), links: Vec::new() })?)
+        Ok(tx.raw.insert(new_object(TYPE, "uthr", Some(&project), json!(threshold)))?)
     });
     Ok(Reply::Json(201, shown(&made.await?)))
 }
