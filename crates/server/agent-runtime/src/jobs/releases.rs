@@ -21,7 +21,7 @@ struct Eval {
 }
 
 /// Sets or clears the agent's active release.
-fn store(tx: &mut Tx<'_>, agent: &Record, active_release: Option<Release>) -> Result<Record> {
+fn store(tx: &mut Tx<'_>, agent: &Record, active_release: Option<&Release>) -> Result<Record> {
     set(tx, agent, json!({ "active_release": active_release }))
 }
 
@@ -83,7 +83,7 @@ async fn set_release(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
             }
         }
         tx.audit(permit)?;
-        store(tx, &agent, Some(release))?.shown()
+        store(tx, &agent, Some(&release))?.shown()
     });
     Ok(Reply::Json(200, changed.await?))
 }

@@ -144,7 +144,6 @@ impl Budget {
             drop(system.insert("announced_window".to_owned(), json!(window.key(now))));
         })?;
         let project = &record.project;
-
         if !self.enforces() {
             let mut detail = data.clone();
             detail["kind"] = json!("quota_monitor_breach");
