@@ -213,12 +213,7 @@ impl Run {
             return error;
         }
         let Some(step) = self.state.steps.last_mut() else { return error };
-        for (index, result) in self.finished.get_mut().drain(..) {
-            step.calls[index].1 = Some(result);
-        }
-        for (_, result) in &mut step.calls {
-            result.get_or_insert_with(|| CallResult::interrupted(&error.code));
-        }
+        step.interrupt(std::mem::take(self.finished.get_mut()), &error.code);
         // An approved call may have taken effect and is never sent twice, so it has an error of its own.
         let approved = if self.state.steps[0].approved { self.state.follows.as_ref() } else { None };
         let Some(error) = approved.map(|held| interrupted(&held.approval_id)) else { return error };

@@ -33,13 +33,6 @@ pub(super) enum CallResult {
 }
 
 impl CallResult {
-    /// The result of a call that was running when its generation ended with this code.
-    pub(super) fn interrupted(code: &str) -> Self {
-        Self::Error(
-            json!({ "code": code, "message": "The call was interrupted. It may have had its effect." }),
-        )
-    }
-
     /// The result as the model receives it: the content of a tool message.
     pub(super) fn told(&self) -> Json {
         match self {
@@ -68,6 +61,18 @@ impl Step {
     /// A step that calls a tool without the model.
     pub(super) fn of_call(call: ToolCall) -> Self {
         Self { finish_reason: Finish::ToolCalls, calls: vec![(call, None)], ..Self::default() }
+    }
+
+    /// Gives every call a result. Those that are not among the `finished`, by their index, were interrupted with `code`.
+    pub(super) fn interrupt(&mut self, finished: Vec<(usize, CallResult)>, code: &str) {
+        for (index, result) in finished {
+            self.calls[index].1 = Some(result);
+        }
+        let error =
+            json!({ "code": code, "message": "The call was interrupted. It may have had its effect." });
+        for (_, result) in &mut self.calls {
+            result.get_or_insert_with(|| CallResult::Error(error.clone()));
+        }
     }
 
     /// The step as an assistant message, followed by a tool message for each call that has a result.

@@ -2,7 +2,6 @@
 //! session or conversation gets them even if the process dies, or a new reply replaces it while it waits for a client.
 
 use super::run::Run;
-use super::state::CallResult;
 use super::store::GENERATION;
 use super::thread::{Added, Reply};
 use crate::{Code, Record, Result, Runtime, Tx};
@@ -49,14 +48,7 @@ impl Run {
         let settings = &self.state.settings;
         settings.attribution.session_id.as_ref().or(settings.conversation_id.as_ref())?;
         let mut state = self.state.clone();
-        let step = state.steps.last_mut()?;
-        let finished = self.finished.lock().clone();
-        for (index, result) in finished {
-            step.calls[index].1 = Some(result);
-        }
-        for (_, result) in &mut step.calls {
-            result.get_or_insert_with(|| CallResult::interrupted(Code::GenerationInterrupted.as_str()));
-        }
+        state.steps.last_mut()?.interrupt(self.finished.lock().clone(), Code::GenerationInterrupted.as_str());
         // Built as the reply of a failed generation: calls, but no answer.
         let reply = Reply::new(&state, None, true)?;
         let sealed = self.runtime.seal(&state.generation_id, &json!(reply));
