@@ -152,7 +152,7 @@ mod tests {
         let messages = [
             message("path+file:///r/crates/cli#formwork@0.1.0", "test", true, Some("/t/it-1")),
             message("path+file:///r/crates/cli#formwork@0.1.0", "bin", false, Some("/t/formwork")),
-            message("path+file:///r/crates/server/api#formwork-api@0.1.0", "lib", false, None),
+            message("path+file:///r/crates/base/api#formwork-api@0.1.0", "lib", false, None),
             message("path+file:///r/xtask#0.1.0", "bin", true, Some("/t/xtask-1")),
             json!({ "reason": "build-finished", "success": true }).to_string(),
         ];
