@@ -30,7 +30,7 @@ pub struct FormaGenerator {
 }
 
 /// A resource or a target that has a generator's value.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
 pub struct GeneratorUser {
     /// Its stack; `$targets` for a target.

@@ -23,7 +23,7 @@ pub struct ListedResource {
 }
 
 /// The numbers of objects in a project.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
 pub struct Stats {
     /// Stacks of formae that have resources.

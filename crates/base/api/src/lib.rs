@@ -2,8 +2,8 @@
 //!
 //! Clients depend on the names and the order of fields, so new fields are optional and come last.
 //!
-//! **Architecture invariant:** this crate does not know `control`: the server turns its views into
-//! these types. A client therefore compiles without the engine.
+//! **Architecture invariant:** this crate does not know `control`, so a client compiles without the engine. A use
+//! case returns these types, unless its result is stored, holds a secret or has more than the response shows.
 //!
 //! # Terms
 //!
@@ -115,7 +115,7 @@ pub use progress::{CallProgress, PROGRESS_HEADER, RequestProgress, TargetProgres
 pub use project::{Project, TraceContentMode};
 pub use purge::{PurgedFormation, SecretOutputPurge};
 pub use requests::{
-    ApplyPlan, CancelOperation, CreateFormation, CreateProject, CreateToken, GraphFormation, Observe,
+    ApplyPlan, CancelOperation, CreateFormation, CreateProject, CreateToken, GraphFormation, ObservePolicy,
     OnFailure, PlanFormation, UpdateFormation, UpdateProject, ValidateFormation,
 };
 pub use restore::{OperationDetails, RestoreReport, RestoredResource};

@@ -87,7 +87,7 @@ pub struct PlanFormation {
     pub parameters: Option<JsonMap>,
     /// Whether to read the live objects first.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub observe: Option<Observe>,
+    pub observe: Option<ObservePolicy>,
     /// How a failure is handled; `rollback` by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub on_failure: Option<OnFailure>,
@@ -110,7 +110,7 @@ pub struct ApplyPlan {
 /// Whether a plan reads the live objects first.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
-pub enum Observe {
+pub enum ObservePolicy {
     /// Yes.
     #[default]
     Live,

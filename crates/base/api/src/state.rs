@@ -95,7 +95,6 @@ pub struct StateMove {
 
 /// The outputs of one stack.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct StackOutputs {
     /// The stack's label.
     pub stack: String,

@@ -65,19 +65,17 @@ pub use formwork_commands::operations::{
 pub use formwork_commands::plan_file::ApplyPlanFile;
 pub use formwork_commands::planning::lookups::{LookUp, PlannedOutputs};
 pub use formwork_commands::records::formations::FormationStatus;
-pub use formwork_commands::records::stacks::outputs::StackOutputs;
 pub use formwork_commands::records::stacks::settings::SettingChange;
 pub use formwork_commands::records::upstream::ChangedUpstream;
 pub use formwork_commands::rotate::Rotate;
-pub use formwork_commands::rotate::list::{GeneratorUser, ListedGenerator};
 pub use formwork_commands::start::{AppliedForma, PlannedForma};
-pub use formwork_commands::state::resource_diffs::{DiffBasis, ResourceDiff};
+pub use formwork_commands::state::resource_diffs::DiffBasis;
 pub use formwork_commands::state::state_move::MoveResource;
 pub use formwork_commands::state::{ForgetResources, StateEntry};
 pub use formwork_commands::template::{
-    CreateFormation, Deploy, FormationView, FormationViews, Formations, GraphEdgeView, GraphNodeView,
-    GraphView, MaskedSource, ObservePolicy, PlanFormation, Purge, PurgedFormation, RevisionView,
-    SavedPlanView, Templates, UnmanagedIds, UpdateFormation, ValidateFormation, Validation,
+    CreateFormation, Deploy, FormationView, FormationViews, Formations, MaskedSource, ObservePolicy,
+    PlanFormation, RevisionView, SavedPlanView, Templates, UnmanagedIds, UpdateFormation, ValidateFormation,
+    Validation,
 };
 pub use formwork_commands::undo::restore::RestoreDeletes;
 pub use formwork_commands::undo::rollback::RollBack;
@@ -85,7 +83,7 @@ pub use formwork_deploy::approval::{Coverage, Decision, Participant, Requirement
 pub use formwork_deploy::assess::assessment::{AffectedStacks, REFUSAL_DIAGNOSTICS};
 pub use formwork_deploy::assess::rules::{RuleChecks, StoredRule};
 pub use formwork_deploy::authorise::DeniedAction;
-pub use formwork_deploy::describe::changes::{PlanChange, PlanDiff};
+pub use formwork_deploy::describe::changes::PlanChange;
 pub use formwork_deploy::describe::details::{ChangeDetails, InnerChange, PropertyChange, ShownAction};
 pub use formwork_deploy::observe::drift::{DriftChange, DriftFound, ResourceDrift};
 pub use formwork_deploy::prepare::unread::{KnownChange, RefreshReport};
@@ -133,9 +131,8 @@ pub use gate::{Gate, Gatekeeper};
 pub use history::{Blame, BlameQuery, BlamedProperty, History, HistoryFilter, PropertySource};
 pub use inventory::{
     DriftReports, ExtractForma, ExtractFormat, ExtractTerraform, ExtractedForma, Extractor, FormaEdge,
-    FormaEdgeKind, FormaGraph, FormaGraphs, FormaNode, InstanceMetrics, Inventory, InventoryPolicy,
-    InventoryQuery, InventoryResource, InventoryStack, InventoryTarget, Lookups, Monitoring, ProjectDrift,
-    StackDrift, Stats, TerraformObject,
+    FormaEdgeKind, FormaGraph, FormaGraphs, FormaNode, InstanceMetrics, Inventory, InventoryQuery,
+    InventoryResource, InventoryTarget, Lookups, Monitoring, ProjectDrift, StackDrift, TerraformObject,
 };
 pub use migration::Migration;
 pub use objects::{Owner, Projects, Resources};

@@ -52,10 +52,7 @@ pub(crate) fn plan(body: wire::PlanFormation, options: control::RequestOptions) 
         template: body.template.map(template),
         revision: body.revision,
         parameters: body.parameters.map(control::Parameters),
-        observe: match body.observe.unwrap_or_default() {
-            wire::Observe::Live => control::ObservePolicy::Live,
-            wire::Observe::Off => control::ObservePolicy::Off,
-        },
+        observe: body.observe.unwrap_or_default(),
         on_failure: on_failure(body.on_failure),
         options,
     }
@@ -107,20 +104,6 @@ pub(crate) fn validation(found: &control::Validation) -> wire::Validation {
         errors: found.found.errors().map(detail).collect(),
         warnings: found.found.warnings().map(detail).collect(),
         left_out: u64::try_from(found.found.left_out()).ok().filter(|count| *count > 0),
-    }
-}
-
-pub(crate) fn graph(view: control::GraphView) -> wire::Graph {
-    let node = |node: control::GraphNodeView| wire::GraphNode {
-        logical_id: node.label,
-        resource_type: node.resource_type,
-        id: None,
-        stack: None,
-    };
-    let edge = |edge: control::GraphEdgeView| wire::GraphEdge { from: edge.from, to: edge.to, kind: None };
-    wire::Graph {
-        nodes: view.nodes.into_iter().map(node).collect(),
-        edges: view.edges.into_iter().map(edge).collect(),
     }
 }
 
@@ -217,7 +200,7 @@ fn plan_change(change: control::PlanChange, stack: Option<String>) -> wire::Plan
         resource_type: change.resource_type.to_string(),
         action: change.action.to_owned(),
         physical_resource_id: change.physical_resource_id.map(|id| id.to_string()),
-        diff: change.diff.map(|diff| wire::PlanDiff { desired: diff.desired, current: diff.current }),
+        diff: change.diff,
         drift: change.drift,
         cause: change.cause.as_ref().map_or_default(cause),
         place: change.place.as_ref().map(Into::into),

@@ -6,8 +6,9 @@ use crate::planning::generators::obstacles::Obstacle;
 use crate::records::stacks::{StackRecord, may_any, name_of_stack, visible_stacks};
 use formwork_access::authorise;
 use formwork_access::stacks::{APPLY, PLAN};
+use formwork_api::{FormaGenerator, GeneratorUser};
 use formwork_core_model::generator::{generation, is_generator};
-use formwork_core_model::{ProjectId, Row, TARGET_STACK, Timestamp, TypeName};
+use formwork_core_model::{ProjectId, Row, TARGET_STACK};
 use formwork_deploy::authorise::{AuthorisedCaller, Effects, Purpose};
 use formwork_deploy::shared::request::Intent;
 use formwork_deploy::shared::request::options::RequestOptions;
@@ -22,42 +23,15 @@ use futures_util::future::BoxFuture;
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 
-/// A generator, without its value.
-#[derive(Clone, Debug)]
-pub struct ListedGenerator {
-    pub stack: String,
-    pub label: String,
-    pub type_name: TypeName,
-    /// The number of its draws.
-    pub generation: u64,
-    /// The time of its last draw, which may be its first.
-    pub last_rotation: Option<Timestamp>,
-    /// The time at which its schedule is due, if it has one.
-    pub next_rotation: Option<Timestamp>,
-    /// The users that the caller may list.
-    pub users: Vec<GeneratorUser>,
-    /// The number of the others.
-    pub hidden_users: usize,
-    /// The reasons why it cannot rotate now; `None` if the caller may not plan that.
-    pub obstacles: Option<Vec<String>>,
-}
+/// A generator, as a query sees it.
+struct SearchableGenerator<'a>(&'a FormaGenerator);
 
-/// A resource or a target that has a generator's value, directly or through the secret of another.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct GeneratorUser {
-    pub stack: String,
-    pub label: String,
-    pub type_name: TypeName,
-    /// Whether the last rotation has not reached it.
-    pub has_older_value: bool,
-}
-
-impl Searchable for ListedGenerator {
+impl Searchable for SearchableGenerator<'_> {
     fn values(&self, field: &str) -> Vec<Cow<'_, str>> {
         match field {
-            "label" => vec![self.label.as_str().into()],
-            "type" => vec![self.type_name.as_str().into()],
-            "stack" => vec![self.stack.as_str().into()],
+            "label" => vec![self.0.label.as_str().into()],
+            "type" => vec![self.0.type_name.as_str().into()],
+            "stack" => vec![self.0.stack.as_str().into()],
             _ => Vec::new(),
         }
     }
@@ -73,7 +47,7 @@ impl Formae {
         principal: &'a Principal,
         project: Option<&'a ProjectId>,
         query: Option<&'a str>,
-    ) -> BoxFuture<'a, Result<Vec<ListedGenerator>, ControlError>> {
+    ) -> BoxFuture<'a, Result<Vec<FormaGenerator>, ControlError>> {
         Box::pin(loaded::afresh(async move {
             let project = &authorise::project_of(principal, project)?;
             let query = Query::maybe(query, &GENERATORS)?;
@@ -85,8 +59,8 @@ impl Formae {
             let mut all = Vec::new();
             for stack in visible_stacks(&self.services, caller, project, &query, "stack").await? {
                 for row in self.services.rows(&stack.id).await? {
-                    let Some(mut listed) = ListedGenerator::from_row(&stack, &row) else { continue };
-                    if query.passes(&listed) {
+                    let Some(mut listed) = from_row(&stack, &row) else { continue };
+                    if query.passes(&SearchableGenerator(&listed)) {
                         // Each has the providers' versions of its own stacks, as on a schedule.
                         let completing =
                             Box::pin(self.complete_listed(caller, project, &stack, row, &mut listed));
@@ -107,7 +81,7 @@ impl Formae {
         project: &ProjectId,
         stack: &StackRecord,
         generator: Row,
-        listed: &mut ListedGenerator,
+        listed: &mut FormaGenerator,
     ) -> Result<(), ControlError> {
         let behind = match Box::pin(self.planner.rows_behind(caller, project, &generator)).await {
             // The rotation's plan fails for the same reason, which makes it an obstacle.
@@ -130,11 +104,11 @@ impl Formae {
                 // A text can also be behind in its other parts. Before the first rotation, that is the only way.
                 has_older_value: listed.generation > 1
                     && (user.current.is_none() || behind.contains_key(&user.id)),
-                type_name: user.type_name,
+                type_name: user.type_name.to_string(),
             });
         }
         listed.users.sort();
-        if listed.may_be_planned_by(caller, project) {
+        if may_plan_rotation(caller, project, listed) {
             let mut obstacles = Vec::from_iter(pause(stack, listed).map(str::to_owned));
             for Obstacle { message, flag } in
                 Box::pin(self.rotation_obstacles(caller, project, stack, generator)).await?
@@ -175,39 +149,39 @@ impl Formae {
     }
 }
 
-impl ListedGenerator {
-    /// The facts that a row has; `None` unless it is a generator with a value.
-    fn from_row(stack: &StackRecord, row: &Row) -> Option<Self> {
-        let object = row.current.as_ref().filter(|_| is_generator(&row.type_name))?;
-        Some(Self {
-            stack: stack.doc.label.clone(),
-            label: row.label.to_string(),
-            type_name: row.type_name.clone(),
-            generation: generation(&object.sent).unwrap_or_default(),
-            last_rotation: drawn_at(object),
-            next_rotation: due_at(&object.sent, object),
-            users: Vec::new(),
-            hidden_users: 0,
-            obstacles: None,
-        })
-    }
+/// The facts that a row has; `None` unless it is a generator with a value.
+fn from_row(stack: &StackRecord, row: &Row) -> Option<FormaGenerator> {
+    let object = row.current.as_ref().filter(|_| is_generator(&row.type_name))?;
+    Some(FormaGenerator {
+        stack: stack.doc.label.clone(),
+        label: row.label.to_string(),
+        type_name: row.type_name.to_string(),
+        generation: generation(&object.sent).unwrap_or_default(),
+        last_rotation: drawn_at(object).map(Into::into),
+        next_rotation: due_at(&object.sent, object).map(Into::into),
+        users: Vec::new(),
+        hidden_users: 0,
+        obstacles: None,
+    })
+}
 
-    /// Asked beforehand, so that a list leaves no denial in the audit log.
-    fn may_be_planned_by(&self, principal: &Principal, project: &ProjectId) -> bool {
-        let may_plan =
-            |stack: &String| stack == TARGET_STACK || may_any(principal, &[PLAN, APPLY], project, stack);
-        self.hidden_users == 0 && may_plan(&self.stack) && self.users.iter().all(|user| may_plan(&user.stack))
-    }
+/// Asked beforehand, so that a list leaves no denial in the audit log.
+fn may_plan_rotation(principal: &Principal, project: &ProjectId, generator: &FormaGenerator) -> bool {
+    let may_plan =
+        |stack: &String| stack == TARGET_STACK || may_any(principal, &[PLAN, APPLY], project, stack);
+    generator.hidden_users == 0
+        && may_plan(&generator.stack)
+        && generator.users.iter().all(|user| may_plan(&user.stack))
 }
 
 /// The reason why a server leaves a generator's schedule alone, if it does.
-fn pause(stack: &StackRecord, generator: &ListedGenerator) -> Option<&'static str> {
+fn pause(stack: &StackRecord, generator: &FormaGenerator) -> Option<&'static str> {
     generator.next_rotation?;
     if stack.doc.rotations_paused {
         return Some("Its schedule is paused since a backup was restored. Run `formwork resume-automation`");
     }
     let is_discarded =
-        stack.doc.rotations_discarded_at.is_some_and(|time| generator.last_rotation < Some(time));
+        stack.doc.rotations_discarded_at.is_some_and(|time| generator.last_rotation < Some(time.into()));
     is_discarded.then_some(
         "Its schedule was discarded after a backup was restored. `formwork rotate` starts it again",
     )

@@ -2,12 +2,13 @@
 
 use crate::formae::Formae;
 use crate::records::stacks::outputs::{
-    StackOutputs, StackRows, load_referred, load_stack, refers_to_secret, resolved, row_of, shown,
+    StackRows, load_referred, load_stack, refers_to_secret, resolved, row_of, shown,
 };
 use crate::records::stacks::secret_outputs::{is_sealed, open_declaration};
 use crate::records::stacks::{known_stack, may_any, visible_stacks};
 use formwork_access::authorise;
 use formwork_access::stacks::{APPLY, LIST, READ_SECRETS, stack_request};
+use formwork_api::StackOutputs;
 use formwork_core_model::{
     ErrorCode, Expr, ExprLeaf, Json, Operand, Part, ProjectId, Ref, RefTarget, Secret, Visibility,
     references_in,
@@ -165,12 +166,10 @@ impl Formae {
             {
                 let mut outputs = StackOutputs {
                     stack: record.doc.label,
-                    values: IndexMap::new(),
-                    unavailable: Vec::new(),
-                    secret: Vec::new(),
                     source_project: record.doc.source_project,
                     source_environment: record.doc.source_environment.map(|name| name.to_string()),
                     source_file: record.doc.source_file,
+                    ..StackOutputs::default()
                 };
                 for (name, stored) in record.doc.outputs {
                     if record.doc.unconfirmed_outputs.contains(&name) {
@@ -191,7 +190,7 @@ impl Formae {
                         value = resolved(&declared, &|reference| shown(&rows, reference));
                     }
                     match value {
-                        Some(value) => drop(outputs.values.insert(name, value)),
+                        Some(value) => drop(outputs.outputs.insert(name, value)),
                         None => outputs.unavailable.push(name),
                     }
                 }

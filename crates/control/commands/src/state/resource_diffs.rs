@@ -4,9 +4,10 @@ use crate::formae::Formae;
 use crate::planning::FormaPlanInput;
 use crate::planning::common::lower_forma;
 use formwork_access::authorise;
+use formwork_api::ResourceDiff;
 use formwork_core_model::{
     Action, Certainty, DeletionPolicy, Json, Mode, Observation, Patch, Path, Plan, ProjectId, Row, RowId,
-    RowRef, Step, TypeName, Unabsorbed, is_target_stack, target_stack,
+    RowRef, Step, Unabsorbed, is_target_stack, target_stack,
 };
 use formwork_deploy::assess::overwrite::undeclared::add_edits;
 use formwork_deploy::authorise::{AuthorisedCaller, Purpose};
@@ -22,25 +23,6 @@ use formwork_services::error::ControlError;
 use formwork_services::services::Services;
 use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};
-
-/// A declared resource that has drifted, or that an apply would replace.
-#[derive(Clone, Debug)]
-pub struct ResourceDiff {
-    /// Its stack.
-    pub stack: String,
-    /// Its type.
-    pub type_name: TypeName,
-    /// Its label.
-    pub label: String,
-    /// Its declared properties, secrets masked.
-    pub declared: Json,
-    /// The drift that the declaration does not contain.
-    pub drift: Option<Unabsorbed>,
-    /// The create-only properties that change.
-    pub replaced_by: Vec<Path>,
-    /// Whether an apply would refuse to replace it.
-    pub is_protected: bool,
-}
 
 /// The source of the objects' values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -85,7 +67,7 @@ impl Formae {
             found.retain(|resource_diff| {
                 let key = (
                     resource_diff.stack.as_str(),
-                    resource_diff.type_name.as_str(),
+                    resource_diff.resource_type.as_str(),
                     resource_diff.label.as_str(),
                 );
                 !(matches!(resource_diff.drift, Some(Unabsorbed::Gone)) && imports.contains(&key))
@@ -272,12 +254,12 @@ impl Comparison<'_> {
         };
         (drift.is_some() || !replaced_by.is_empty()).then(|| ResourceDiff {
             stack: stack.key.name.to_string(),
-            type_name: change.resource_type,
+            resource_type: change.resource_type.to_string(),
             label: change.logical_id,
             declared,
             drift,
             replaced_by,
-            is_protected: self.protected.contains(id),
+            protected: self.protected.contains(id),
         })
     }
 

@@ -1,37 +1,11 @@
 //! The dependency graph of a template, and the JSON Schema of templates.
 
 use super::Templates;
+use formwork_api::{Graph, GraphEdge, GraphNode};
 use formwork_core_model::Json;
 use formwork_services::error::ControlError;
 use formwork_services::request::input::TemplateInput;
 use futures_util::future::BoxFuture;
-
-/// A dependency graph, in the order of creation.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct GraphView {
-    /// The resources.
-    pub nodes: Vec<GraphNodeView>,
-    /// The dependencies.
-    pub edges: Vec<GraphEdgeView>,
-}
-
-/// A resource.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct GraphNodeView {
-    /// Its logical id.
-    pub label: String,
-    /// Its type.
-    pub resource_type: String,
-}
-
-/// A dependency of one resource on another.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct GraphEdgeView {
-    /// The logical id of the dependent.
-    pub from: String,
-    /// The logical id of its dependency.
-    pub to: String,
-}
 
 impl Templates {
     /// The JSON Schema of templates, with the types that exist here.
@@ -43,7 +17,7 @@ impl Templates {
     ///
     /// # Errors
     /// `VALIDATION_FAILED` with all of the template's errors.
-    pub fn graph<'a>(&'a self, input: &'a TemplateInput) -> BoxFuture<'a, Result<GraphView, ControlError>> {
+    pub fn graph<'a>(&'a self, input: &'a TemplateInput) -> BoxFuture<'a, Result<Graph, ControlError>> {
         Box::pin(async move {
             let template = self.prepare(input).await?.template;
             let order =
@@ -51,8 +25,10 @@ impl Templates {
             let graph = template.graph();
             let raw = &template.raw()["resources"];
             let nodes =
-                order.order.iter().filter_map(|index| graph.get(*index)).map(|(label, ..)| GraphNodeView {
-                    label: label.to_string(),
+                order.order.iter().filter_map(|index| graph.get(*index)).map(|(label, ..)| GraphNode {
+                    id: None,
+                    stack: None,
+                    logical_id: label.to_string(),
                     resource_type: raw[label.as_str()]["type"].as_str().unwrap_or_default().to_owned(),
                 });
             let mut edges: Vec<_> = graph
@@ -61,9 +37,9 @@ impl Templates {
                 .collect();
             let mut seen = std::collections::BTreeSet::new();
             edges.retain(|edge| seen.insert(edge.clone()));
-            Ok(GraphView {
+            Ok(Graph {
                 nodes: nodes.collect(),
-                edges: edges.into_iter().map(|(from, to)| GraphEdgeView { from, to }).collect(),
+                edges: edges.into_iter().map(|(from, to)| GraphEdge { from, to, kind: None }).collect(),
             })
         })
     }

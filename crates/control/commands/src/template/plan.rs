@@ -28,22 +28,14 @@ use futures_util::future::BoxFuture;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+pub use formwork_api::ObservePolicy;
+
 /// The placeholder id of a formation that does not exist yet. Plans are deterministic, so the real id is
 /// substituted only when the plan is applied.
 pub(crate) const PLACEHOLDER_ID: &str = "form_new";
 
 /// The placeholder name of a new formation, so that its plan can be approved before the name is chosen.
 pub(crate) const UNNAMED: &str = "new";
-
-/// Whether to read the live state before planning.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum ObservePolicy {
-    /// Read the live state.
-    #[default]
-    Live,
-    /// Plan from the stored state alone.
-    Off,
-}
 
 /// A request to plan a formation.
 #[derive(Clone, Debug)]

@@ -6,7 +6,8 @@ use super::Formations;
 use crate::records::formations::{FormationDoc, FormationRecord};
 use formwork_access::authorise::{self, AccessRequest};
 use formwork_access::stacks::FORMATION_SRN_TYPE;
-use formwork_core_model::{Diagnostic, Diagnostics, ErrorCode, Json, Path, StackId};
+use formwork_api::{PurgedFormation, SecretOutputPurge};
+use formwork_core_model::{Diagnostic, Diagnostics, ErrorCode, Json, Path};
 use formwork_iam::Srn;
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
@@ -18,28 +19,6 @@ use std::collections::BTreeSet;
 /// How many records are read at a time.
 const BATCH: usize = 100;
 
-/// The result of a purge.
-#[derive(Clone, Debug)]
-pub struct Purge {
-    /// Whether it was a dry run, which removes nothing.
-    pub dry_run: bool,
-    /// The formations with credentials in their stored outputs, oldest first.
-    pub formations: Vec<PurgedFormation>,
-}
-
-/// A formation with credentials in its stored outputs.
-#[derive(Clone, Debug)]
-pub struct PurgedFormation {
-    /// The formation.
-    pub id: StackId,
-    /// Its name.
-    pub name: String,
-    /// The outputs' names.
-    pub outputs: BTreeSet<String>,
-    /// Whether an operation is running on it. If so, it is left for the next purge.
-    pub busy: bool,
-}
-
 impl Formations {
     /// Removes credentials from the stored outputs of all formations, including deleted ones. Each formation's own
     /// template determines the outputs to remove, so a second purge finds nothing. Admins only.
@@ -50,21 +29,24 @@ impl Formations {
         &'a self,
         principal: &'a Principal,
         dry_run: bool,
-    ) -> BoxFuture<'a, Result<Purge, ControlError>> {
+    ) -> BoxFuture<'a, Result<SecretOutputPurge, ControlError>> {
         Box::pin(async move {
             let question =
                 AccessRequest::global("formations:PurgeSecretOutputs", Srn::any_global(FORMATION_SRN_TYPE));
             if dry_run {
                 authorise::check_allowed(principal, &question)?;
-                return Ok(Purge { dry_run, formations: self.formations_to_purge().await? });
+                return Ok(SecretOutputPurge { dry_run, formations: self.formations_to_purge().await? });
             }
             let permit = self.authoriser.permit(principal, &question, "").await?;
-            let formations = self.formations_to_purge().await?;
-            let to_purge: Vec<_> = formations.iter().filter(|formation| !formation.busy).cloned().collect();
+            let mut formations = self.formations_to_purge().await?;
+            for formation in &mut formations {
+                formation.purged = !formation.busy;
+            }
+            let to_purge: Vec<_> = formations.iter().filter(|formation| formation.purged).cloned().collect();
             let detail: Vec<Json> = to_purge
                 .iter()
                 .map(
-                    |formation| serde_json::json!({ "formation_id": formation.id, "outputs": formation.outputs }),
+                    |formation| serde_json::json!({ "formation_id": formation.formation_id, "outputs": formation.outputs }),
                 )
                 .collect();
             let record = permit.record("", serde_json::json!({ "purged": detail }));
@@ -75,7 +57,7 @@ impl Formations {
                 tx.audit(record).map(|()| Json::Null)
             });
             self.store.domain(None, None, job).await?;
-            Ok(Purge { dry_run, formations })
+            Ok(SecretOutputPurge { dry_run, formations })
         })
     }
 
@@ -100,9 +82,15 @@ impl Formations {
         let Some(kept) = record.doc.outputs.as_ref() else { return Ok(None) };
         let (_, found) =
             self.templates.check_template(&TemplateInput::Json(record.template(&self.services.key)?));
-        let outputs = credential_outputs(&found, kept);
+        let outputs = credential_outputs(&found, kept).into_iter().collect();
         let busy = record.doc.pending.is_some();
-        let exposed = PurgedFormation { id: record.id, name: record.doc.name, outputs, busy };
+        let exposed = PurgedFormation {
+            formation_id: record.id.to_string(),
+            name: record.doc.name,
+            outputs,
+            purged: false,
+            busy,
+        };
         Ok((!exposed.outputs.is_empty()).then_some(exposed))
     }
 }
@@ -142,11 +130,12 @@ pub(super) fn without(outputs: Json, names: &BTreeSet<String>) -> Json {
 
 /// Removes outputs from a record, unless a deploy has started since and will rewrite them.
 fn purge(tx: &mut dyn DomainTx, formation: &PurgedFormation) -> Result<(), DomainError> {
-    let Some(mut record) = FormationDoc::load_in(tx, formation.id.as_str())? else { return Ok(()) };
+    let Some(mut record) = FormationDoc::load_in(tx, &formation.formation_id)? else { return Ok(()) };
     if record.doc.pending.is_some() {
         return Ok(());
     }
-    record.doc.outputs = record.doc.outputs.map(|outputs| without(outputs, &formation.outputs));
+    let names = formation.outputs.iter().cloned().collect();
+    record.doc.outputs = record.doc.outputs.map(|outputs| without(outputs, &names));
     record.update(tx)
 }
 

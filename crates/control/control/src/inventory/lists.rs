@@ -3,6 +3,7 @@
 use super::Inventory;
 use formwork_access::authorise;
 use formwork_access::stacks::{PLAN, stack_request};
+use formwork_api::{FormaPolicy, FormaStack};
 use formwork_background::health::TargetHealth;
 use formwork_commands::records::reaped::reaped_targets;
 use formwork_commands::records::stacks::policies::{label_of, named_policies};
@@ -97,23 +98,6 @@ impl InventoryResource {
     }
 }
 
-/// A stack.
-#[derive(Clone, Debug)]
-pub struct InventoryStack {
-    /// Its id.
-    pub id: String,
-    /// Its label.
-    pub label: String,
-    /// Its description.
-    pub description: Option<String>,
-    /// Its policies.
-    pub policies: Vec<Json>,
-    /// How many resources it has.
-    pub resources: usize,
-    /// When it was created.
-    pub created_at: Timestamp,
-}
-
 /// A target, secrets masked.
 #[derive(Clone, Debug)]
 pub struct InventoryTarget {
@@ -131,19 +115,6 @@ pub struct InventoryTarget {
     pub health: TargetHealth,
 }
 
-/// A policy.
-#[derive(Clone, Debug, PartialEq)]
-pub struct InventoryPolicy {
-    /// Its label; a stack's own needs none.
-    pub label: Option<String>,
-    /// Its type; `None` for one that stacks only refer to.
-    pub type_name: Option<String>,
-    /// Its settings.
-    pub config: Json,
-    /// The stacks that have it, by label.
-    pub stacks: Vec<String>,
-}
-
 impl Searchable for InventoryTarget {
     fn values(&self, field: &str) -> Vec<Cow<'_, str>> {
         match field {
@@ -156,12 +127,15 @@ impl Searchable for InventoryTarget {
     }
 }
 
-impl Searchable for InventoryPolicy {
+/// A policy, as a query sees it.
+struct SearchablePolicy<'a>(&'a FormaPolicy);
+
+impl Searchable for SearchablePolicy<'_> {
     fn values(&self, field: &str) -> Vec<Cow<'_, str>> {
         match field {
-            "label" => self.label.iter().map(|label| Cow::Borrowed(&**label)).collect(),
-            "type" => self.type_name.iter().map(|name| Cow::Borrowed(&**name)).collect(),
-            "stack" => self.stacks.iter().map(|stack| Cow::Borrowed(&**stack)).collect(),
+            "label" => self.0.label.iter().map(Cow::from).collect(),
+            "type" => self.0.type_name.iter().map(Cow::from).collect(),
+            "stack" => self.0.attached_stacks.iter().map(Cow::from).collect(),
             _ => Vec::new(),
         }
     }
@@ -176,7 +150,7 @@ impl Inventory {
         &'a self,
         principal: &'a Principal,
         request: &'a InventoryQuery,
-    ) -> BoxFuture<'a, Result<Vec<InventoryStack>, ControlError>> {
+    ) -> BoxFuture<'a, Result<Vec<FormaStack>, ControlError>> {
         Box::pin(async move {
             let project = authorise::project_of(principal, request.project_id.as_ref())?;
             let query = Query::maybe(request.query.as_deref(), &STACKS)?;
@@ -199,13 +173,13 @@ impl Inventory {
                     }
                     count
                 };
-                stacks.push(InventoryStack {
+                stacks.push(FormaStack {
                     id: record.id.to_string(),
                     label: record.doc.label,
                     description: record.doc.description,
                     policies: record.doc.policies,
-                    resources,
-                    created_at: record.created_at,
+                    resources: resources as u64,
+                    created_at: record.created_at.into(),
                 });
             }
             Ok(stacks)
@@ -383,7 +357,7 @@ impl Inventory {
         &'a self,
         principal: &'a Principal,
         request: &'a InventoryQuery,
-    ) -> BoxFuture<'a, Result<Vec<InventoryPolicy>, ControlError>> {
+    ) -> BoxFuture<'a, Result<Vec<FormaPolicy>, ControlError>> {
         Box::pin(async move {
             let project = authorise::project_of(principal, request.project_id.as_ref())?;
             let query = Query::maybe(request.query.as_deref(), &POLICIES)?;
@@ -403,20 +377,21 @@ impl Inventory {
                 named.retain(|label, _| has(label));
             }
             let mut policies = policies_of(&stacks, named);
-            policies.retain(|policy| query.passes(policy));
+            policies.retain(|policy| query.passes(&SearchablePolicy(policy)));
             Ok(policies)
         })
     }
 }
 
 /// The shared policies, used or not, followed by the stacks' inline policies.
-fn policies_of(stacks: &[StackRecord], named: BTreeMap<String, Json>) -> Vec<InventoryPolicy> {
+fn policies_of(stacks: &[StackRecord], named: BTreeMap<String, Json>) -> Vec<FormaPolicy> {
     let policy = |(label, config): (String, Json)| {
         let type_name = PolicyView(&config).type_name().map(str::to_owned);
-        let policy = InventoryPolicy { label: Some(label.clone()), type_name, config, stacks: Vec::new() };
+        let policy =
+            FormaPolicy { label: Some(label.clone()), type_name, config, attached_stacks: Vec::new() };
         (label, policy)
     };
-    let mut shared: BTreeMap<String, InventoryPolicy> = named.into_iter().map(policy).collect();
+    let mut shared: BTreeMap<String, FormaPolicy> = named.into_iter().map(policy).collect();
     let mut own = Vec::new();
     for stack in stacks {
         let label = &stack.doc.label;
@@ -424,19 +399,19 @@ fn policies_of(stacks: &[StackRecord], named: BTreeMap<String, Json>) -> Vec<Inv
             if let Some(name) = label_of(policy)
                 && policy["$ref"].is_string()
             {
-                let known = shared.entry(name.clone()).or_insert_with(|| InventoryPolicy {
+                let known = shared.entry(name.clone()).or_insert_with(|| FormaPolicy {
                     label: Some(name),
                     type_name: None,
                     config: Json::Null,
-                    stacks: Vec::new(),
+                    attached_stacks: Vec::new(),
                 });
-                known.stacks.push(label.clone());
+                known.attached_stacks.push(label.clone());
             } else {
-                own.push(InventoryPolicy {
+                own.push(FormaPolicy {
                     label: label_of(policy),
                     type_name: PolicyView(policy).type_name().map(str::to_owned),
                     config: policy.clone(),
-                    stacks: vec![label.clone()],
+                    attached_stacks: vec![label.clone()],
                 });
             }
         }

@@ -14,9 +14,8 @@ pub use extract::{
 };
 pub use graph::{FormaEdge, FormaEdgeKind, FormaGraph, FormaGraphs, FormaNode};
 pub use instance_metrics::{InstanceMetrics, Monitoring};
-pub use lists::{InventoryPolicy, InventoryQuery, InventoryResource, InventoryStack, InventoryTarget};
+pub use lists::{InventoryQuery, InventoryResource, InventoryTarget};
 pub use lookups::Lookups;
-pub use stats::Stats;
 
 use formwork_access::authorise;
 use formwork_background::health::HealthMonitor;

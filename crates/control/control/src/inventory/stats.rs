@@ -4,10 +4,11 @@ use super::Inventory;
 use crate::inventory::InventoryQuery;
 use formwork_access::authorise;
 use formwork_access::stacks::stack_request;
+use formwork_api::Stats;
 use formwork_commands::records::formations::live_formations;
 use formwork_commands::records::reaped::reaped_targets;
 use formwork_commands::records::stacks::visible_stacks;
-use formwork_core_model::{ProjectId, Row, StackId, TypeName};
+use formwork_core_model::{ProjectId, Row, StackId};
 use formwork_engine::versions::VersionChoice;
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
@@ -17,21 +18,6 @@ use std::collections::BTreeMap;
 
 /// Numbers of stacks and formations, by a provider's plugin and then by its version.
 type ProviderUses = BTreeMap<String, BTreeMap<String, u64>>;
-
-/// The counts for one project.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Stats {
-    /// Stacks of formae that have resources.
-    pub stacks: u64,
-    /// Their resources, by type.
-    pub managed: BTreeMap<TypeName, u64>,
-    /// Unmanaged resources, by type.
-    pub unmanaged: BTreeMap<TypeName, u64>,
-    /// Resources at reaped targets, which count nowhere else.
-    pub reaped: u64,
-    /// Targets, by the name of their health state.
-    pub targets: BTreeMap<&'static str, u64>,
-}
 
 impl Inventory {
     /// Counts a project's stacks, resources and targets. Requires permission to list all its stacks.
@@ -49,20 +35,20 @@ impl Inventory {
             let mut stats = Stats::default();
             let all = Query::default();
             for target in self.targets(principal, &InventoryQuery { project_id, query: None }).await? {
-                *stats.targets.entry(target.health.state.name()).or_default() += 1;
+                *stats.targets.entry(target.health.state.name().to_owned()).or_default() += 1;
             }
             let reaped = reaped_targets(&self.services, &project).await?;
             for stack in visible_stacks(&self.services, principal, &project, &all, "stack").await? {
                 let mut rows = self.services.reader.rows(&stack.id).await?;
-                stats.reaped += rows.iter().filter(|row| reaped.hides(row)).count() as u64;
+                stats.reaped_resources += rows.iter().filter(|row| reaped.hides(row)).count() as u64;
                 rows.retain(|row| row.is_live() && !reaped.hides(row));
                 stats.stacks += u64::from(!rows.is_empty());
                 for row in rows {
-                    *stats.managed.entry(row.type_name).or_default() += 1;
+                    *stats.managed_resources.entry(row.type_name.to_string()).or_default() += 1;
                 }
             }
             for found in self.unmanaged(principal, &project, &all).await? {
-                *stats.unmanaged.entry(found.type_name).or_default() += 1;
+                *stats.unmanaged_resources.entry(found.type_name.to_string()).or_default() += 1;
             }
             Ok(stats)
         })

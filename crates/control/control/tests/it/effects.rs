@@ -202,7 +202,7 @@ async fn a_secret_output_is_revealed_only_to_those_who_may_read_its_secrets() {
 
     let listed = state.outputs(&lister, None).await.unwrap();
     let own = listed.iter().find(|outputs| outputs.stack == "a-dev").unwrap();
-    assert!(own.values.is_empty() && own.secret == ["literal", "borrowed"], "{own:?}");
+    assert!(own.outputs.is_empty() && own.secret == ["literal", "borrowed"], "{own:?}");
     assert_eq!(state.secret_output(&lister, None, "a-dev", "literal").await.unwrap().expose(), "hush");
     let read = ("stack-secrets:ReadStackSecrets".to_owned(), "a-dev".to_owned(), true);
     assert_eq!(world.audited("dev").await.iter().filter(|entry| **entry == read).count(), 1);

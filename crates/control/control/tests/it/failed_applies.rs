@@ -43,7 +43,7 @@ async fn fail(world: &World, call: Operation, label: &str, declared: Json) {
 /// The outputs of `db`, with null for one that has no value.
 async fn outputs(world: &World) -> Json {
     let stack = world.control.formae.outputs(&world.admin, None).await.unwrap().remove(0);
-    stack.values.into_iter().chain(stack.unavailable.into_iter().map(|name| (name, Json::Null))).collect()
+    stack.outputs.into_iter().chain(stack.unavailable.into_iter().map(|name| (name, Json::Null))).collect()
 }
 
 async fn look_up(world: &World, name: &str) -> Result<Json, ControlError> {

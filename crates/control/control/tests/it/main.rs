@@ -236,7 +236,7 @@ async fn a_reaped_target_is_left_alone_until_it_is_declared_again() {
         world.control.stack_policies.act_on_policies(&mut PolicyTimers::default()).await.unwrap().is_empty()
     );
     assert!(world.listed("target:here").await.is_empty());
-    assert_eq!(world.control.inventory.stats(&world.admin, None).await.unwrap().reaped, 2);
+    assert_eq!(world.control.inventory.stats(&world.admin, None).await.unwrap().reaped_resources, 2);
     let mut referring = declared.clone();
     referring["Targets"] = json!([]);
     assert_eq!(world.apply(referring).await.unwrap_err().code, ErrorCode::TargetReaped);
@@ -257,7 +257,7 @@ async fn what_is_at_a_reaped_target_is_forgotten_by_a_person_without_a_call_and_
     let expired = world.control.stack_policies.check_ttl(&world.admin, None).await.unwrap().remove(0);
     assert_eq!(expired.outcome.unwrap_err().code, ErrorCode::TargetReaped);
     world.destroy(DestroySelector::Found("target:here".to_owned())).await;
-    assert_eq!(world.control.inventory.stats(&world.admin, None).await.unwrap().reaped, 0);
+    assert_eq!(world.control.inventory.stats(&world.admin, None).await.unwrap().reaped_resources, 0);
     assert_eq!(world.cloud().calls, 0);
 }
 

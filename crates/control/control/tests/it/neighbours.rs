@@ -230,7 +230,7 @@ async fn the_outputs_of_a_closed_stack_follow_a_rename_and_a_move_without_blocki
         let secret = world.control.formae.secret_output(&world.admin, None, "prod", "secret").await;
         assert_eq!(secret.unwrap().expose(), &json!("a-dev0"));
         let all = world.control.formae.outputs(&world.admin, None).await.unwrap();
-        all.into_iter().find(|outputs| outputs.stack == "prod").unwrap().values.get("name").cloned()
+        all.into_iter().find(|outputs| outputs.stack == "prod").unwrap().outputs.get("name").cloned()
     };
     let dev = world.developer(&[]);
     let renamed =

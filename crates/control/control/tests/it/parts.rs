@@ -86,7 +86,7 @@ async fn files_that_were_applied_together_have_nothing_to_do_alone() {
     }
     let stacks = world.control.formae.outputs(&world.admin, None).await.unwrap();
     let found: Vec<_> =
-        stacks.iter().map(|stack| (stack.source_file.as_deref(), stack.values.len())).collect();
+        stacks.iter().map(|stack| (stack.source_file.as_deref(), stack.outputs.len())).collect();
     assert_eq!(found, [(Some("a.pkl"), 0), (Some("b.pkl"), 1)]);
 }
 

@@ -56,7 +56,7 @@ impl World {
 
     async fn outputs(&self) -> Json {
         let stacks = self.control.formae.outputs(&self.admin, None).await.unwrap();
-        stacks.into_iter().map(|outputs| (outputs.stack, json!(outputs.values))).collect()
+        stacks.into_iter().map(|outputs| (outputs.stack, json!(outputs.outputs))).collect()
     }
 
     /// The project `one` owns the stack `a`. The project `two` owns `b`, whose resource refers to `a1`.

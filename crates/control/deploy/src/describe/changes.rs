@@ -4,6 +4,7 @@ use super::details::{ChangeDetails, PropertyChange, ShownAction, checkout};
 use crate::observe::drift::{ResourceDrift, unabsorbed_drift};
 use crate::prepare::PreparedPlan;
 use crate::terraform::steps::note_on_edited_code;
+use formwork_api::PlanDiff;
 use formwork_core_model::target::is_target;
 use formwork_core_model::{
     Action, Catalog as _, Cause, DeletionPolicy, EditRole, Guard, InstanceKey, Json, NativeId, Observation,
@@ -38,15 +39,6 @@ pub struct PlanChange {
     pub place: Option<SourceRange>,
     /// The properties that differ, and the plugin's warnings.
     pub details: ChangeDetails,
-}
-
-/// The properties that a change compares, secrets masked.
-#[derive(Clone, Debug)]
-pub struct PlanDiff {
-    /// The declared properties.
-    pub desired: Json,
-    /// The current properties; `None` if there is nothing to compare.
-    pub current: Option<Json>,
 }
 
 /// A plan, with as much as is known of the state that it was made from.

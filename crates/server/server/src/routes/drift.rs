@@ -192,18 +192,6 @@ pub(super) fn resource(resource: control::ResourceDrift) -> wire::ResourceDrift 
     }
 }
 
-pub(super) fn resource_diff(found: control::ResourceDiff) -> wire::ResourceDiff {
-    wire::ResourceDiff {
-        stack: found.stack,
-        resource_type: found.type_name.to_string(),
-        label: found.label,
-        declared: found.declared,
-        drift: found.drift,
-        replaced_by: found.replaced_by,
-        protected: found.is_protected,
-    }
-}
-
 fn change(change: control::DriftChange) -> wire::DriftChange {
     wire::DriftChange { path: change.path.pointer(), was: change.was, is: change.is }
 }

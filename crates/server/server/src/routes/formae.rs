@@ -534,11 +534,9 @@ async fn graph(Admitted { app, principal, query }: Admitted, request: Request) -
     } else {
         return json(StatusCode::OK, &views::forma_graph(&found));
     };
-    let mut last_sync = wire::LastSync::default();
-    let resource_diffs = app.control.formae.resource_diffs(&principal, named.as_ref(), &forma, basis).await?;
-    last_sync.divergences = resource_diffs.into_iter().map(routes::drift::resource_diff).collect();
+    let divergences = app.control.formae.resource_diffs(&principal, named.as_ref(), &forma, basis).await?;
     let mut answer = serde_json::json!(views::forma_graph(&found));
-    crate::plan_views::merge(&mut answer, &last_sync);
+    crate::plan_views::merge(&mut answer, &wire::LastSync { divergences });
     json(StatusCode::OK, &answer)
 }
 

@@ -159,7 +159,7 @@ async fn graph(Admitted { app, principal, .. }: Admitted, request: Request) -> R
     let body: GraphFormation = reader.read(&app, &principal, request).await?;
     let sent = SentTemplate::from_template(Some(&body.template));
     let graph = app.control.templates.graph(&views::template(body.template)).await;
-    json(StatusCode::OK, &views::graph(sent.quoted_in_failure(&app, graph).await?))
+    json(StatusCode::OK, &sent.quoted_in_failure(&app, graph).await?)
 }
 
 async fn schema(Admitted { app, .. }: Admitted) -> RouteResult {

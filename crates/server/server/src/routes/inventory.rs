@@ -14,7 +14,6 @@ use axum::http::StatusCode;
 use formwork_api as wire;
 use formwork_control as control;
 use formwork_core_model::ErrorCode;
-use std::collections::BTreeMap;
 
 const DIGEST: Parameter = Parameter::string("digest", "Leave the files out if they have this digest.");
 
@@ -106,15 +105,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
 
 async fn stacks(Admitted { app, principal, query }: Admitted) -> RouteResult {
     let found = app.control.inventory.stacks(&principal, &asked(&query)).await?;
-    let view = |stack: control::InventoryStack| wire::FormaStack {
-        id: stack.id,
-        label: stack.label,
-        description: stack.description,
-        policies: stack.policies,
-        resources: stack.resources as u64,
-        created_at: stack.created_at.into(),
-    };
-    json(StatusCode::OK, &found.into_iter().map(view).collect::<Vec<_>>())
+    json(StatusCode::OK, &found)
 }
 
 async fn targets(Admitted { app, principal, query }: Admitted) -> RouteResult {
@@ -134,43 +125,14 @@ async fn targets(Admitted { app, principal, query }: Admitted) -> RouteResult {
 
 async fn policies(Admitted { app, principal, query }: Admitted) -> RouteResult {
     let found = app.control.inventory.policies(&principal, &asked(&query)).await?;
-    let view = |policy: control::InventoryPolicy| wire::FormaPolicy {
-        label: policy.label,
-        type_name: policy.type_name,
-        config: policy.config,
-        attached_stacks: policy.stacks,
-    };
-    json(StatusCode::OK, &found.into_iter().map(view).collect::<Vec<_>>())
+    json(StatusCode::OK, &found)
 }
 
 async fn generators(Admitted { app, principal, query }: Admitted) -> RouteResult {
     let asked = asked(&query);
     let found =
         app.control.formae.generators(&principal, asked.project_id.as_ref(), asked.query.as_deref()).await?;
-    json(StatusCode::OK, &found.into_iter().map(generator_view).collect::<Vec<_>>())
-}
-
-fn generator_view(generator: control::ListedGenerator) -> wire::FormaGenerator {
-    wire::FormaGenerator {
-        stack: generator.stack,
-        label: generator.label,
-        type_name: generator.type_name.to_string(),
-        generation: generator.generation,
-        last_rotation: generator.last_rotation.map(Into::into),
-        next_rotation: generator.next_rotation.map(Into::into),
-        users: generator.users.into_iter().map(generator_user_view).collect(),
-        hidden_users: generator.hidden_users as u64,
-        obstacles: generator.obstacles,
-    }
-}
-
-fn generator_user_view(user: control::GeneratorUser) -> wire::GeneratorUser {
-    wire::GeneratorUser {
-        stack: user.stack,
-        label: user.label,
-        type_name: user.type_name.to_string(),
-        has_older_value: user.has_older_value,
-    }
+    json(StatusCode::OK, &found)
 }
 
 /// The resources that the query finds, cut to its `offset` and `limit`. There is no default limit.
@@ -230,14 +192,7 @@ fn resource_view(resource: control::InventoryResource) -> wire::ListedResource {
 
 async fn stats(Admitted { app, principal, query }: Admitted) -> RouteResult {
     let stats = app.control.inventory.stats(&principal, query.project()).await?;
-    let view = wire::Stats {
-        stacks: stats.stacks,
-        managed_resources: by_name(&stats.managed),
-        unmanaged_resources: by_name(&stats.unmanaged),
-        reaped_resources: stats.reaped,
-        targets: by_name(&stats.targets),
-    };
-    json(StatusCode::OK, &view)
+    json(StatusCode::OK, &stats)
 }
 
 /// Lists each version of a provider with the stacks that use it.
@@ -249,10 +204,6 @@ async fn provider_uses(Admitted { app, principal, query }: Admitted) -> RouteRes
         }
     }
     json(StatusCode::OK, &views)
-}
-
-fn by_name(counts: &BTreeMap<impl ToString, u64>) -> BTreeMap<String, u64> {
-    counts.iter().map(|(name, count)| (name.to_string(), *count)).collect()
 }
 
 async fn plugins(Admitted { app, .. }: Admitted) -> RouteResult {

@@ -6,7 +6,6 @@ use crate::parameter::Parameter;
 use crate::routing::post;
 use axum::http::StatusCode;
 use formwork_api as wire;
-use formwork_control as control;
 
 const DRY_RUN: Parameter = Parameter::boolean("dry_run", "Only list the outputs, without removing them.");
 
@@ -32,17 +31,5 @@ async fn purge(Admitted { app, principal, query }: Admitted) -> RouteResult {
     let purge =
         detached(async move { app.control.formations.purge_secret_outputs(&principal, dry_run).await })
             .await?;
-    json(StatusCode::OK, &view(purge))
-}
-
-fn view(purge: control::Purge) -> wire::SecretOutputPurge {
-    let dry_run = purge.dry_run;
-    let formation = |formation: control::PurgedFormation| wire::PurgedFormation {
-        formation_id: formation.id.to_string(),
-        name: formation.name,
-        outputs: formation.outputs.into_iter().collect(),
-        purged: !dry_run && !formation.busy,
-        busy: formation.busy,
-    };
-    wire::SecretOutputPurge { dry_run, formations: purge.formations.into_iter().map(formation).collect() }
+    json(StatusCode::OK, &purge)
 }

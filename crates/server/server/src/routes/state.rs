@@ -175,18 +175,7 @@ pub(super) fn move_request(
 
 async fn outputs(Admitted { app, principal, query }: Admitted) -> RouteResult {
     let found = app.control.formae.outputs(&principal, query.project().as_ref()).await?;
-    let view = |found: control::StackOutputs| {
-        let mut view = wire::StackOutputs::default();
-        view.stack = found.stack;
-        view.unavailable = found.unavailable;
-        view.source_project = found.source_project;
-        view.source_file = found.source_file;
-        view.source_environment = found.source_environment;
-        view.secret = found.secret;
-        view.outputs = found.values.into_iter().collect();
-        view
-    };
-    json(StatusCode::OK, &found.into_iter().map(view).collect::<Vec<_>>())
+    json(StatusCode::OK, &found)
 }
 
 /// Returns the plain value of one secret output.
@@ -195,8 +184,6 @@ async fn secret_output(Admitted { app, principal, query }: Admitted) -> RouteRes
         return Err(ApiFailure::validation("`stack` and `name` are required"));
     };
     let value = app.control.formae.secret_output(&principal, query.project().as_ref(), stack, name).await?;
-    let mut view = wire::StackOutputs::default();
-    stack.clone_into(&mut view.stack);
-    view.outputs.insert(name.to_owned(), value.into_exposed());
-    json(StatusCode::OK, &view)
+    let outputs = [(name.to_owned(), value.into_exposed())].into_iter().collect();
+    json(StatusCode::OK, &wire::StackOutputs { stack: stack.to_owned(), outputs, ..Default::default() })
 }

@@ -28,25 +28,6 @@ use std::sync::Arc;
 /// Declared outputs by name, in the wire format of a forma.
 pub(crate) type OutputDeclarations = IndexMap<String, Json>;
 
-/// The outputs of one stack.
-#[derive(Clone, Debug)]
-pub struct StackOutputs {
-    /// The stack's label.
-    pub stack: String,
-    /// The values, by name.
-    pub values: IndexMap<String, Json>,
-    /// The outputs that have no value: they are unconfirmed, or refer to something missing or hidden from the caller.
-    pub unavailable: Vec<String>,
-    /// The names of the secret outputs.
-    pub secret: Vec<String>,
-    /// The id of the project directory that owns the stack.
-    pub source_project: Option<String>,
-    /// The environment of that project which the stack belongs to.
-    pub source_environment: Option<String>,
-    /// The forma of the last reconcile that changed the stack.
-    pub source_file: Option<String>,
-}
-
 /// The outputs that a forma declares for a stack and that are not secret.
 pub(crate) fn declared(forma: &Forma, stack: &str) -> OutputDeclarations {
     let public = forma.all_outputs().filter(|output| output.stack == Some(stack) && !is_secret(output.value));

@@ -2,9 +2,10 @@
 
 use super::*;
 use crate::effects::allow;
-use formwork_control::{ListedGenerator, Principal};
+use formwork_api::FormaGenerator;
+use formwork_control::Principal;
 
-async fn listed(world: &World, caller: &Principal) -> ListedGenerator {
+async fn listed(world: &World, caller: &Principal) -> FormaGenerator {
     world.control.formae.generators(caller, None, None).await.unwrap().remove(0)
 }
 
@@ -15,7 +16,7 @@ async fn it_has_the_rotations_and_the_users_that_one_has_not_reached() {
     rotate(&world).await.unwrap();
     let generator = listed(&world, &world.admin).await;
     assert_eq!(generator.generation, 2);
-    assert_eq!(generator.next_rotation, Some(generator.last_rotation.unwrap().plus(3_600_000)));
+    assert_eq!(generator.next_rotation, Some(generator.last_rotation.unwrap().0.plus(3_600_000).into()));
     let users: Vec<_> =
         generator.users.iter().map(|user| (user.label.as_str(), user.has_older_value)).collect();
     assert_eq!(users, [("copy", false), ("role", false), ("url", false), ("far", true)]);
