@@ -29,9 +29,8 @@ impl ChangeEffect {
 }
 
 /// The action that a client shows for a change.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "String", into = "String")]
-#[non_exhaustive]
 pub enum ShownAction {
     /// An object is created.
     Create,
@@ -56,6 +55,7 @@ pub enum ShownAction {
     /// The object is already as declared, and the state records that.
     Record,
     /// Nothing is done.
+    #[default]
     NoOp,
     /// An action of a newer server.
     Other(String),

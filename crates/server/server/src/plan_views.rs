@@ -282,22 +282,7 @@ fn change_details(change: &control::PlanChange) -> wire::ChangeDetails {
 
 /// Converts the action that a change is displayed as, and whether it destroys anything.
 fn effect(details: &control::ChangeDetails) -> wire::ChangeEffect {
-    let shown_action = match details.shown_action {
-        control::ShownAction::Create => wire::ShownAction::Create,
-        control::ShownAction::Adopt => wire::ShownAction::Adopt,
-        control::ShownAction::Overwrite => wire::ShownAction::Overwrite,
-        control::ShownAction::Update => wire::ShownAction::Update,
-        control::ShownAction::Replace => wire::ShownAction::Replace,
-        control::ShownAction::Move => wire::ShownAction::Move,
-        control::ShownAction::Delete => wire::ShownAction::Delete,
-        control::ShownAction::Forget => wire::ShownAction::Forget,
-        control::ShownAction::ReplaceCleanup => wire::ShownAction::ReplaceCleanup,
-        control::ShownAction::ReplaceRetained => wire::ShownAction::ReplaceRetained,
-        control::ShownAction::Record => wire::ShownAction::Record,
-        control::ShownAction::Read => wire::ShownAction::Read,
-        control::ShownAction::NoOp => wire::ShownAction::NoOp,
-    };
-    let mut view = wire::ChangeEffect::new(shown_action, details.destroys());
+    let mut view = wire::ChangeEffect::new(details.shown_action.clone(), details.destroys());
     view.new_deletion_policy =
         details.new_deletion_policy().map(|policy| formwork_core_model::as_text(&serde_json::json!(policy)));
     view

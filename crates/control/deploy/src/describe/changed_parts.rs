@@ -18,8 +18,8 @@ pub fn changed_parts(services: &Services, plan: &Plan, changes: &[PlanChange]) -
         plan.stacks.iter().map(|stack| (&stack.id, &*stack.key.name)).collect();
     let mut changes_targets = false;
     for change in changes {
-        let action = change.details.shown_action;
-        if action == ShownAction::Create || action.is_unchanged() {
+        let action = &change.details.shown_action;
+        if *action == ShownAction::Create || action.is_unchanged() {
             continue;
         }
         for step in change.details.steps.iter().filter_map(|id| plan.step(*id)) {

@@ -1,6 +1,6 @@
 //! Turns the steps of a plan into the changes that users see, one for each resource.
 
-use super::details::{ChangeDetails, PropertyChange, ShownAction, checkout};
+use super::details::{ChangeDetails, PropertyChange, checkout, shown_action};
 use crate::observe::drift::{ResourceDrift, unabsorbed_drift};
 use crate::prepare::PreparedPlan;
 use crate::terraform::steps::note_on_edited_code;
@@ -224,7 +224,7 @@ fn changes_of(services: &Services, basis: &PlanWithState<'_>) -> Vec<PlanChange>
             if let Some(cause) = cause {
                 names.qualify(cause, step, &basis.plan.steps);
             }
-            details.shown_action = ShownAction::from_step(basis.plan, step, details);
+            details.shown_action = shown_action(basis.plan, step, details);
             if step.action == Action::Update && details.shown_action.is_unchanged() {
                 *action = "no-op";
                 if step.is_target() {

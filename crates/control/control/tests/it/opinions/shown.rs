@@ -26,7 +26,7 @@ async fn a_deferred_read_has_its_arguments_and_those_of_the_last_read() {
     let edited = json!({ "a": {}, "d": { "name": "same", "value": ["get", "pass"], "zone": to("a", "id") } });
     let planned = scene.plan(&edited).await.unwrap();
     let read = change(&planned, "d");
-    assert_eq!((read.action, read.details.shown_action), ("no-op", ShownAction::Read));
+    assert_eq!((read.action, &read.details.shown_action), ("no-op", &ShownAction::Read));
     assert_eq!(shown(read, "name"), json!(["same", "same", null]));
     assert_eq!(shown(read, "value"), json!([["get"], ["get", "pass"], null]));
     assert_eq!(shown(read, "key"), json!(["gone", null, null]));

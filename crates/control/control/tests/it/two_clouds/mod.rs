@@ -105,7 +105,7 @@ fn template(target: &str, directory: &str, resources: &[(&str, &str, Json)]) -> 
 
 /// The labels of the resources for which a plan shows an action.
 fn shown_as(planned: &PlannedForma, action: ShownAction) -> Vec<&str> {
-    let changes = planned.changes.iter().filter(|change| change.details.shown_action == action);
+    let changes = planned.changes.iter().filter(move |change| change.details.shown_action == action);
     changes.map(|change| change.logical_id.as_str()).collect()
 }
 

@@ -90,7 +90,7 @@ pub(super) async fn check(
         assessment.changes.iter_mut().filter(|change| change.details.shown_action == ShownAction::Create)
     {
         if let Some(action) = change.details.steps.iter().find_map(|step| shown.get(step)) {
-            change.details.shown_action = *action;
+            change.details.shown_action = action.clone();
         }
     }
     if !errors.is_empty() {

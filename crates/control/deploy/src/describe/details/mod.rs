@@ -7,7 +7,8 @@ mod inner;
 mod properties;
 pub mod provider;
 
-pub use effect::ShownAction;
+pub(crate) use effect::shown_action;
+pub use formwork_api::ShownAction;
 pub use inner::InnerChange;
 pub use properties::PropertyChange;
 
