@@ -5,49 +5,9 @@ use serde::{Deserialize, Serialize};
 use std::fmt;
 use utoipa::ToSchema;
 
-/// Further members of a [`User`]. Deserialize the same JSON object into this type to read them.
+/// The body of `POST /tokens`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-pub struct UserDetails {
-    /// Whether it is a service account, which cannot log in.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub service_account: bool,
-    /// Of a user from an identity provider: its issuer.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub issuer: Option<String>,
-    /// Of such a user: the id at the provider.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub subject: Option<String>,
-    /// Of such a user: the time of the last sign-in.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub signed_in_at: Option<Time>,
-    /// The user's accounts at CI platforms, each as `PROVIDER:ACCOUNT`.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub ci_accounts: Vec<String>,
-}
-
-/// Further members of a [`Token`](crate::Token). Deserialize the same JSON object into this type to read them.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-pub struct TokenDetails {
-    /// `active`, or why it does not work: `expired`, `orphaned` or `suspended`.
-    #[serde(default)]
-    pub status: String,
-    /// When it stops working; null for never.
-    #[serde(default)]
-    pub expires_at: Option<Time>,
-    /// The user, service account, key or token that it acts for; null for a data directory's token.
-    #[serde(default)]
-    pub owner_id: Option<String>,
-    /// Of a data directory's token: the machine that last used it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub host: Option<String>,
-    /// Of a data directory's token: the directory's path on that machine.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub directory: Option<String>,
-}
-
-/// A [`CreateToken`](crate::CreateToken) with all its members.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-pub struct IssueToken {
+pub struct CreateToken {
     /// Its purpose.
     #[schema(min_length = 1, max_length = 255)]
     pub name: String,

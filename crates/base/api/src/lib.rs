@@ -63,10 +63,7 @@ pub use command::{
     CancelCommands, CanceledCommands, CommandDetails, CommandStatus, CommandStatuses, CommandUpdate,
 };
 pub use console::{ConsoleLink, ConsoleLogin, ConsoleOptions, ConsoleProvider};
-pub use credentials::{
-    ChangePassword, CreateServiceAccount, Identity, IssueToken, LoginEntry, TokenDetails, UpdateUser,
-    UserDetails,
-};
+pub use credentials::{ChangePassword, CreateServiceAccount, CreateToken, Identity, LoginEntry, UpdateUser};
 pub use discovery::{ScannedTarget, ScannedTargets, UnsupportedObjects};
 pub use drift::{
     AppliedPatch, ComputedChanges, Coverage, DriftChange, DriftOrigin, DriftStatus, FormationDrift, LastSync,
@@ -115,8 +112,8 @@ pub use progress::{CallProgress, PROGRESS_HEADER, RequestProgress, TargetProgres
 pub use project::{Project, TraceContentMode};
 pub use purge::{PurgedFormation, SecretOutputPurge};
 pub use requests::{
-    ApplyPlan, CancelOperation, CreateFormation, CreateProject, CreateToken, GraphFormation, ObservePolicy,
-    OnFailure, PlanFormation, UpdateFormation, UpdateProject, ValidateFormation,
+    ApplyPlan, CancelOperation, CreateFormation, CreateProject, GraphFormation, ObservePolicy, OnFailure,
+    PlanFormation, UpdateFormation, UpdateProject, ValidateFormation,
 };
 pub use restore::{OperationDetails, RestoreReport, RestoredResource};
 pub use review::{

@@ -252,17 +252,6 @@ pub struct UpdateProject {
     pub trace_content_mode: Option<TraceContentMode>,
 }
 
-/// The body of `POST /tokens`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-pub struct CreateToken {
-    /// Its purpose.
-    #[schema(min_length = 1, max_length = 255)]
-    pub name: String,
-    /// The one project it is confined to.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub project_id: Option<String>,
-}
-
 /// Stands in `Debug` output for a template, whose literals may be credentials.
 struct Hidden;
 

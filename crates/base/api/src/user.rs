@@ -31,6 +31,21 @@ pub struct User {
     pub updated_at: Time,
     /// The policies of a user who is not an admin.
     pub policy_ids: Vec<String>,
+    /// Whether it is a service account, which cannot log in.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub service_account: bool,
+    /// Of a user from an identity provider: its issuer.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub issuer: Option<String>,
+    /// Of such a user: the id at the provider.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub subject: Option<String>,
+    /// Of such a user: the time of the last sign-in.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub signed_in_at: Option<Time>,
+    /// The user's accounts at CI platforms, each as `PROVIDER:ACCOUNT`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub ci_accounts: Vec<String>,
 }
 
 /// A name and password.

@@ -1,48 +1,61 @@
 //! Users, tokens and logins as the wire shows them, and the warnings about credentials that a change affects.
 
-use crate::plan_views::merge;
 use crate::views;
 use axum::http::{HeaderName, HeaderValue};
 use axum::response::Response;
 use formwork_api as wire;
 use formwork_control::{self as control, Principal, Proof, Standing, UserKind};
-use formwork_core_model::Json;
-use serde_json::json;
 
 /// The most ids that a warning lists. It is a header, and proxies limit their size.
 const MAX_NAMED: usize = 20;
 
-/// A user as JSON: the published fields, with the details of its kind merged in.
-pub(crate) fn user(view: control::UserView) -> Json {
-    let mut details = wire::UserDetails::default();
-    match view.kind.clone() {
-        UserKind::Password => {}
-        UserKind::ServiceAccount => details.service_account = true,
-        UserKind::External { issuer, subject, signed_in_at } => {
-            details.issuer = Some(issuer);
-            details.subject = Some(subject);
-            details.signed_in_at = Some(signed_in_at.into());
-        }
-    }
-    details.ci_accounts =
+/// A user, with the details of its kind and its accounts at CI platforms.
+pub(crate) fn user(view: control::UserView) -> wire::User {
+    let ci_accounts =
         view.ci_accounts.iter().map(|stated| format!("{}:{}", stated.provider, stated.account)).collect();
-    let mut shown = json!(views::user(view));
-    merge(&mut shown, &details);
-    shown
+    let user = wire::User { ci_accounts, ..brief_user(&view) };
+    match view.kind {
+        UserKind::Password => user,
+        UserKind::ServiceAccount => wire::User { service_account: true, ..user },
+        UserKind::External { issuer, subject, signed_in_at } => wire::User {
+            issuer: Some(issuer),
+            subject: Some(subject),
+            signed_in_at: Some(signed_in_at.into()),
+            ..user
+        },
+    }
 }
 
-/// A token as JSON: the published fields, with its status, expiry and origin merged in. It has no secret.
-pub(crate) fn token(record: control::TokenRecord, standing: Standing) -> Json {
-    let details = wire::TokenDetails {
+/// A user without those details, as `/whoami` shows it.
+fn brief_user(view: &control::UserView) -> wire::User {
+    wire::User {
+        id: view.id.to_string(),
+        username: view.username.clone(),
+        role: views::role(view.role),
+        created_at: view.created_at.into(),
+        updated_at: view.updated_at.into(),
+        policy_ids: view.policy_ids.clone(),
+        service_account: false,
+        issuer: None,
+        subject: None,
+        signed_in_at: None,
+        ci_accounts: Vec::new(),
+    }
+}
+
+/// A token with its status, expiry and origin. It has no secret.
+pub(crate) fn token(record: control::TokenRecord, standing: Standing) -> wire::Token {
+    wire::Token {
+        id: record.id,
+        name: record.name,
+        project_id: record.project_id.map(|id| id.to_string()),
+        created_at: record.created_at.into(),
         status: standing.as_str().to_owned(),
         expires_at: record.expires_at.map(Into::into),
         owner_id: record.made_by.as_ref().map(ToString::to_string),
-        host: record.host.clone(),
-        directory: record.directory.clone(),
-    };
-    let mut shown = json!(views::token(record));
-    merge(&mut shown, &details);
-    shown
+        host: record.host,
+        directory: record.directory,
+    }
 }
 
 /// A login as a list entry, which says whether it is the caller's current one.
@@ -70,7 +83,7 @@ pub(crate) fn identity(caller: Principal, identity: control::Identity) -> wire::
         actor: caller.actor.to_string(),
         credential: identity.credential.to_owned(),
         login_id: caller.via.login_id,
-        user: identity.user.map(views::user),
+        user: identity.user.as_ref().map(brief_user),
         role: views::role(caller.role),
         project_id: caller.scope.map(|project| project.to_string()),
         groups: identity.groups,

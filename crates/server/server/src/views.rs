@@ -396,17 +396,6 @@ pub(crate) fn project(project: control::Project) -> wire::Project {
     }
 }
 
-pub(crate) fn user(view: control::UserView) -> wire::User {
-    wire::User {
-        id: view.id.to_string(),
-        username: view.username,
-        role: role(view.role),
-        created_at: view.created_at.into(),
-        updated_at: view.updated_at.into(),
-        policy_ids: view.policy_ids,
-    }
-}
-
 pub(crate) fn login(login: control::Login) -> wire::Login {
     wire::Login {
         id: login.user.id.to_string(),
@@ -440,14 +429,5 @@ pub(crate) fn audit_entry(entry: control::AuditRecord) -> wire::AuditEntry {
         subject: entry.subject,
         allowed: entry.allowed,
         detail: entry.detail,
-    }
-}
-
-pub(crate) fn token(record: control::TokenRecord) -> wire::Token {
-    wire::Token {
-        id: record.id,
-        name: record.name,
-        project_id: record.project_id.map(|id| id.to_string()),
-        created_at: record.created_at.into(),
     }
 }

@@ -7,7 +7,7 @@ use crate::routing::{delete, get, post};
 use axum::extract::Request;
 use axum::http::StatusCode;
 use axum::response::IntoResponse;
-use formwork_api::{self as wire, IssueToken};
+use formwork_api as wire;
 use formwork_control::{Gate, NewToken};
 
 pub(crate) fn endpoints() -> Vec<Endpoint> {
@@ -31,7 +31,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
 /// Creates a token, and returns its plaintext this one time.
 async fn create(Admitted { app, principal, .. }: Admitted, request: Request) -> RouteResult {
     let reader = BodyReader::in_project(Gate::CreateToken, app.options.body);
-    let body: IssueToken = reader.read(&app, &principal, request).await?;
+    let body: wire::CreateToken = reader.read(&app, &principal, request).await?;
     let new = NewToken {
         name: body.name,
         project_id: body.project_id.map(Into::into),
@@ -40,8 +40,7 @@ async fn create(Admitted { app, principal, .. }: Admitted, request: Request) -> 
     };
     let (record, plaintext) = app.control.tokens.create(&principal, new).await?;
     let standing = app.control.authentication.standing(&record.id).await?;
-    let mut shown = token(record, standing);
-    shown["token"] = plaintext.expose().as_str().into();
+    let shown = wire::NewToken { record: token(record, standing), token: plaintext.into_exposed() };
     json(StatusCode::CREATED, &shown)
 }
 
