@@ -46,13 +46,6 @@ pub struct CommandStatus {
     /// The state of each resource; absent in lists.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub resource_updates: Option<Vec<CommandUpdate>>,
-}
-
-/// Further members of a [`CommandStatus`].
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[serde(rename_all = "PascalCase")]
-#[non_exhaustive]
-pub struct CommandDetails {
     /// `apply`, `destroy`, `rollback`, `restore`, `rotate`, `state rm` or `state mv`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,

@@ -59,9 +59,7 @@ pub use client::{
     Locate, Located, ObservedRequest, OlderServer, OperationStream, RequestObserver, ServerUrl, StreamItem,
     TransportError, VERSION_HEADER,
 };
-pub use command::{
-    CancelCommands, CanceledCommands, CommandDetails, CommandStatus, CommandStatuses, CommandUpdate,
-};
+pub use command::{CancelCommands, CanceledCommands, CommandStatus, CommandStatuses, CommandUpdate};
 pub use console::{ConsoleLink, ConsoleLogin, ConsoleOptions, ConsoleProvider};
 pub use credentials::{ChangePassword, CreateServiceAccount, CreateToken, Identity, LoginEntry, UpdateUser};
 pub use discovery::{ScannedTarget, ScannedTargets, UnsupportedObjects};

@@ -190,7 +190,7 @@ impl ApplyReport {
             self.succeed();
             return Exit::Done;
         }
-        let Outcomes { command, details } = outcomes;
+        let command = &outcomes.command;
         let shortfall = command.error.as_ref().and_then(|error| ErrorCode::parse(&error.code)?.shortfall());
         if let Some(line) = shortfall {
             say(format_args!("{line}"));
@@ -201,7 +201,7 @@ impl ApplyReport {
         self.is_stopped =
             shortfall.is_none() && (self.undoes || command.state != "Failed" || !has_failed_step);
         for own in &mut self.stacks {
-            let state = own.stack.as_ref().and_then(|stack| details.stack_states.get(stack));
+            let state = own.stack.as_ref().and_then(|stack| command.stack_states.get(stack));
             own.outcome = match (own.outcome, state.map(String::as_str)) {
                 (Outcome::Stopped | Outcome::Unchanged, Some("Failed")) if has_failed_step => Outcome::Failed,
                 (Outcome::Stopped, Some("Skipped")) => Outcome::Skipped,

@@ -4,19 +4,18 @@ use super::answer::get;
 use crate::error::CommandError;
 use crate::session::Session;
 use formwork_api::view::decode;
-use formwork_api::{Client, CommandDetails, CommandStatus, CommandStatuses, TransportError};
+use formwork_api::{Client, CommandStatus, CommandStatuses, TransportError};
 use serde_json::Value;
 
 /// The record of outcomes of a command that has ended.
 pub(super) struct Outcomes {
     pub(super) command: CommandStatus,
-    pub(super) details: CommandDetails,
 }
 
 impl Outcomes {
     pub(super) async fn fetch(session: &Session, id: &str) -> Result<Self, CommandError> {
         let found = fetch(session, id).await?;
-        Ok(Self { command: single_command(&found)?, details: decode(&found["Commands"][0])? })
+        Ok(Self { command: single_command(&found)? })
     }
 
     /// Whether all of the request was done.
@@ -34,12 +33,11 @@ pub(super) async fn fetch(session: &Session, id: &str) -> Result<Value, CommandE
 /// Decodes commands for human output. Each is shown under its own name, such as `rollback`, and an emergency is marked.
 pub(super) fn decode_for_display(found: &Value) -> Result<CommandStatuses, CommandError> {
     let mut list: CommandStatuses = decode(found)?;
-    for (at, command) in list.commands.iter_mut().enumerate() {
-        let details: CommandDetails = decode(&found["Commands"][at])?;
-        if let Some(name) = details.name {
-            command.command = name;
+    for command in &mut list.commands {
+        if let Some(name) = &command.name {
+            command.command.clone_from(name);
         }
-        if details.provenance.is_some_and(|about| about.emergency.is_some()) {
+        if command.provenance.as_ref().is_some_and(|about| about.emergency.is_some()) {
             command.command.push_str(" (emergency)");
         }
     }

@@ -420,7 +420,7 @@ async fn follow_with(
                 if outcomes.is_success() && session.was_interrupted() && !is_signal_spent {
                     progress.note("too late to cancel: every step had started, and all changes are made");
                 }
-                let counts = &outcomes.details.resource_counts;
+                let counts = &outcomes.command.resource_counts;
                 progress.end(&Ending::Over { end: &end, is_success: outcomes.is_success(), counts, next });
                 return Ok(Some(outcomes));
             }

@@ -12,7 +12,7 @@ use crate::exit::Exit;
 use crate::session::Session;
 use crate::ui::{command as shown, history as ui, json, notice, plan};
 use formwork_api::view::{FormaResult, decode};
-use formwork_api::{Client, CommandDetails, Provenance};
+use formwork_api::{Client, Provenance};
 use formwork_core_model::ErrorCode;
 use serde_json::Value;
 use std::path::PathBuf;
@@ -67,7 +67,8 @@ pub(super) async fn run(session: &Session, arguments: &History) -> Result<Exit, 
         fetch_details(session, &mut found, arguments.stack()).await?;
     }
     let commands = decode_for_display(&found)?;
-    let about = provenances(&found)?;
+    let about: Vec<Provenance> =
+        commands.commands.iter().map(|command| command.provenance.clone().unwrap_or_default()).collect();
     if commands.commands.is_empty()
         && let Some(name) = arguments.stack()
     {
@@ -78,12 +79,6 @@ pub(super) async fn run(session: &Session, arguments: &History) -> Result<Exit, 
         Layout::Summary => json::print_text(&ui::list(&commands, &about)),
     })?;
     Ok(Exit::Done)
-}
-
-/// The provenance of each command of a list.
-fn provenances(found: &Value) -> Result<Vec<Provenance>, CommandError> {
-    let commands = found["Commands"].as_array().into_iter().flatten();
-    commands.map(|command| Ok(decode::<CommandDetails>(command)?.provenance.unwrap_or_default())).collect()
 }
 
 /// Prints an operation with the plan that it applied. With `--watch`, follows it to its end first, and the exit code
@@ -105,7 +100,7 @@ async fn show(session: &Session, arguments: &History, id: &str) -> Result<Exit, 
     };
     let planned = answer.as_ref().map(decode::<FormaResult>).transpose()?;
     let command = single_command(&found)?;
-    let about = provenances(&found)?.pop().unwrap_or_default();
+    let about = command.provenance.clone().unwrap_or_default();
     if let Some(mut answer) = answer {
         found["Commands"][0]["Plan"] = answer["plan"].take();
     }

@@ -58,7 +58,7 @@ impl Gaps {
         if self.exit() == Some(Exit::Conflict) {
             for id in session.interrupted().await.unwrap_or_default() {
                 let Ok(found) = Box::pin(Outcomes::fetch(session, id.as_str())).await else { continue };
-                if busy.iter().any(|stack| found.details.stack_states.contains_key(stack)) {
+                if busy.iter().any(|stack| found.command.stack_states.contains_key(stack)) {
                     let advice = format!("repeat its command, or run `{} cancel {id}`", hint::program());
                     return say_incomplete(
                         what,

@@ -181,7 +181,6 @@ fn schemas(own: &[Endpoint]) -> Map<String, Json> {
     add::<wire::OperationEnd>(&mut all);
     // Last, because adding a type adds the schemas that it refers to again.
     extend_plans(&mut all);
-    extend::<wire::CommandDetails>(&mut all, "CommandStatus");
     extend::<wire::ScannedTargets>(&mut all, "DiscoverAnswer");
     extend::<wire::TerraformPlan>(&mut all, "FormaAnswer");
     extend::<wire::PlannedOutputsAnswer>(&mut all, "FormaAnswer");

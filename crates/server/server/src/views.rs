@@ -128,7 +128,10 @@ pub(crate) fn forma_graph(graph: &control::FormaGraph) -> wire::Graph {
 }
 
 /// Converts the status of a command, with that of each resource if it was loaded.
-pub(crate) fn command(view: &control::CommandView) -> wire::CommandStatus {
+pub(crate) fn command(
+    view: &control::CommandView,
+    provenance: Option<wire::Provenance>,
+) -> wire::CommandStatus {
     let record = &view.record;
     wire::CommandStatus {
         command_id: record.id.to_string(),
@@ -144,6 +147,15 @@ pub(crate) fn command(view: &control::CommandView) -> wire::CommandStatus {
             .updates
             .as_ref()
             .map(|updates| updates.iter().filter(|update| update.is_listed).map(command_update).collect()),
+        name: Some(view.name.to_owned()),
+        stack_states: view
+            .stacks
+            .iter()
+            .map(|(stack, state)| (stack.clone(), state.as_str().to_owned()))
+            .collect(),
+        resource_counts: view.resource_counts(),
+        state_edit: view.state_edit.map(str::to_owned),
+        provenance,
     }
 }
 

@@ -3,7 +3,7 @@
 
 use super::{Call, inventory};
 use crate::{Failure, Get, INTERRUPTED, Job, limit};
-use formwork_api::{CommandDetails, CommandStatus, CommandStatuses, CommandUpdate, Provenance};
+use formwork_api::{CommandStatus, CommandStatuses, CommandUpdate, Provenance};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -105,22 +105,6 @@ pub(super) struct History {
     before: Option<String>,
 }
 
-#[derive(Deserialize)]
-#[serde(rename_all = "PascalCase")]
-struct CommandPage {
-    commands: Vec<ListedCommand>,
-    #[serde(default)]
-    more: bool,
-}
-
-#[derive(Deserialize)]
-struct ListedCommand {
-    #[serde(flatten)]
-    status: CommandStatus,
-    #[serde(flatten)]
-    details: CommandDetails,
-}
-
 /// The tool `history`: a page of past operations, the newest first.
 pub(super) async fn history(call: &Call<'_>, arguments: History) -> Result<Value, Failure> {
     let query = [
@@ -130,13 +114,13 @@ pub(super) async fn history(call: &Call<'_>, arguments: History) -> Result<Value
         ("since", arguments.since.as_deref()),
         ("before", arguments.before.as_deref()),
     ];
-    let CommandPage { commands, more } = call.get(Get::new("/commands/status", &query)).await?;
+    let CommandStatuses { commands, more } = call.get(Get::new("/commands/status", &query)).await?;
     if let Some(stack) = arguments.stack.as_deref()
         && commands.is_empty()
     {
         // An empty list may mean a misspelt stack. A destroyed stack still has its history, so that is checked first.
         let any = Get::new("/commands/status", &[("max_results", Some("1")), ("stack", Some(stack))]);
-        if call.get::<CommandPage>(any).await?.commands.is_empty() {
+        if call.get::<CommandStatuses>(any).await?.commands.is_empty() {
             inventory::ensure_stack_exists(call, stack).await?;
         }
     }
@@ -145,19 +129,19 @@ pub(super) async fn history(call: &Call<'_>, arguments: History) -> Result<Value
     if let Some(last) = commands[..shown].last()
         && (more || shown < commands.len())
     {
-        let id = &last.status.command_id;
+        let id = &last.command_id;
         document["left_out"] = format!("older operations: call `history` with `before` {id}").into();
     }
     Ok(document)
 }
 
 /// Converts an operation to an entry of the history.
-fn entry(ListedCommand { status: command, details }: &ListedCommand) -> Value {
+fn entry(command: &CommandStatus) -> Value {
     let unknown = Provenance::default();
-    let about = details.provenance.as_ref().unwrap_or(&unknown);
+    let about = command.provenance.as_ref().unwrap_or(&unknown);
     limit::without_empty(json!({
         "id": command.command_id,
-        "command": details.name.as_ref().unwrap_or(&command.command),
+        "command": command.name.as_ref().unwrap_or(&command.command),
         "status": status(&command.state),
         "stacks": command.stacks,
         "started": command.start_ts,

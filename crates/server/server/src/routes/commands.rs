@@ -112,22 +112,15 @@ async fn show(Admitted { app, principal, .. }: Admitted, Id(id): Id) -> RouteRes
 
 /// The response that lists these commands, each with its provenance. `more` says whether there are further ones.
 async fn statuses(app: &App, principal: &Principal, found: &[CommandView], more: bool) -> RouteResult {
-    let commands = found.iter().map(views::command).collect();
-    let mut answer = serde_json::json!(wire::CommandStatuses { commands, more });
     let records: Vec<_> = found.iter().map(|command| &command.record).collect();
     let provenances = app.control.history.provenances(principal, &records).await?;
-    for (at, (command, about)) in found.iter().zip(provenances).enumerate() {
-        let mut details = wire::CommandDetails::default();
-        details.state_edit = command.state_edit.map(str::to_owned);
-        details.name = Some(command.name.to_owned());
-        let states = command.stacks.iter().map(|(stack, state)| (stack.clone(), state.as_str().to_owned()));
-        details.stack_states = states.collect();
-        details.resource_counts = command.resource_counts();
+    let mut commands = Vec::new();
+    for (command, about) in found.iter().zip(provenances) {
         let ChangeCounts { resources: changes, objects: object_changes } = command.changes.clone();
-        details.provenance = about.map(|about| provenance(Provenance { changes, object_changes, ..about }));
-        crate::plan_views::merge(&mut answer["Commands"][at], &details);
+        let about = about.map(|about| provenance(Provenance { changes, object_changes, ..about }));
+        commands.push(views::command(command, about));
     }
-    json(StatusCode::OK, &answer)
+    json(StatusCode::OK, &wire::CommandStatuses { commands, more })
 }
 
 /// `POST /commands/cancel`: asks one command, or those that a query finds, to stop.
