@@ -6,14 +6,6 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use utoipa::ToSchema;
 
-/// The member that the result of a discovery has gained. It is sent in the same object.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-pub struct ScannedTargets {
-    /// The extent of the scan of each target.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub targets: Vec<ScannedTarget>,
-}
-
 /// The extent of the scan of one target. Types that the request does not select are in no list.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[non_exhaustive]

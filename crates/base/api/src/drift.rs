@@ -3,7 +3,7 @@
 //!
 //! A *stack* is a group of resources that is applied together.
 
-use crate::{SourcePlace, Time};
+use crate::{ChangedUpstream, SourcePlace, Time};
 use formwork_model::{Json, Path, Unabsorbed};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -19,6 +19,12 @@ pub struct FormationDrift {
     pub checked: u64,
     /// The resources that have drifted or could not be read, in the order of the template.
     pub resources: Vec<ResourceDrift>,
+    /// Whether something that was to be checked was not read. Absent if everything was.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub incomplete: bool,
+    /// The changes of computed attributes that are not drift.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub computed: Vec<ResourceDrift>,
 }
 
 /// The drift of a stack since its last apply.
@@ -35,6 +41,21 @@ pub struct StackDrift {
     pub checked: u64,
     /// The resources that have drifted or could not be read, by type and label.
     pub resources: Vec<ResourceDrift>,
+    /// Whether something that was to be checked was not read. Absent if everything was.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub incomplete: bool,
+    /// The changes of computed attributes that are not drift.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub computed: Vec<ResourceDrift>,
+    /// The upstreams that have changed a value since the stack was applied with it. Any makes `drifted` true.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub behind: Vec<ChangedUpstream>,
+    /// Whether a failed apply has left the stack without resources. That makes `drifted` true.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub unapplied: bool,
+    /// With `behind`: the forma that the stack was last applied from.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub source_file: Option<String>,
 }
 
 /// The drift of a project.
@@ -47,22 +68,9 @@ pub struct ProjectDrift {
     /// The names of those that were skipped because an operation is changing them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub busy: Vec<String>,
-}
-
-/// The member that the reports of drift checks, syncs and discoveries have gained. It is sent in the same object.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-pub struct Coverage {
     /// Whether something that was to be checked was not read. Absent if everything was.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub incomplete: bool,
-}
-
-/// The member of the drift of a stack or a formation that is only information. It is sent in the same object.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-pub struct ComputedChanges {
-    /// The changes of computed attributes that are not drift.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub computed: Vec<ResourceDrift>,
 }
 
 /// The member that the graph of a forma has if `last_sync` was asked for.
@@ -135,6 +143,9 @@ pub struct Synchronized {
     /// Why objects were not seen: one for each reason and place.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unseen: Vec<Unseen>,
+    /// Whether something that was to be checked was not read. Absent if everything was.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub incomplete: bool,
 }
 
 /// A drifted object of a stack.
@@ -206,12 +217,7 @@ pub struct ResourceDrift {
     /// Where it was declared when it was last applied.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub place: Option<SourcePlace>,
-}
-
-/// The member that a resource in a stack's drift report has if it was patched. It is sent in the same object.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-pub struct DriftOrigin {
-    /// The patches that the stack's source lacks.
+    /// In the report of a stack: the patches that its source lacks.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub patch: Option<PatchOrigin>,
 }

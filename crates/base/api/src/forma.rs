@@ -233,6 +233,12 @@ pub struct DiscoverAnswer {
     /// The types that could not be listed.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub left_out: Vec<LeftOut>,
+    /// Whether something that was to be checked was not read. Absent if everything was.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub incomplete: bool,
+    /// The extent of the scan of each target.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub targets: Vec<crate::ScannedTarget>,
 }
 
 /// An unmanaged resource, with secrets masked.

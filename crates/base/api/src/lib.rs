@@ -62,11 +62,11 @@ pub use client::{
 pub use command::{CancelCommands, CanceledCommands, CommandStatus, CommandStatuses, CommandUpdate};
 pub use console::{ConsoleLink, ConsoleLogin, ConsoleOptions, ConsoleProvider};
 pub use credentials::{ChangePassword, CreateServiceAccount, CreateToken, Identity, LoginEntry, UpdateUser};
-pub use discovery::{ScannedTarget, ScannedTargets, UnsupportedObjects};
+pub use discovery::{ScannedTarget, UnsupportedObjects};
 pub use drift::{
-    AppliedPatch, ComputedChanges, Coverage, DriftChange, DriftOrigin, DriftStatus, FormationDrift, LastSync,
-    PatchOrigin, PolicyActed, ProjectDrift, ResourceDiff, ResourceDrift, StackDrift, StackReconciled,
-    StackResourceDrift, Synchronize, Synchronized, Unseen,
+    AppliedPatch, DriftChange, DriftStatus, FormationDrift, LastSync, PatchOrigin, PolicyActed, ProjectDrift,
+    ResourceDiff, ResourceDrift, StackDrift, StackReconciled, StackResourceDrift, Synchronize, Synchronized,
+    Unseen,
 };
 pub use error::{ErrorBody, ErrorDetail};
 pub use event::{EventPage, OperationEnd, OperationEvent, WaitingFor};
@@ -132,7 +132,7 @@ pub use terraform::{
 };
 pub use time::Time;
 pub use token::{NewToken, Token};
-pub use upstream::{Behind, ChangedUpstream, StackUser};
+pub use upstream::{ChangedUpstream, StackUser};
 pub use user::{AttachPolicies, AuditEntry, CreateUser, Credentials, Login, User, UserRole};
 pub use validation::{Detail, RelatedPlace, SourceLine, SourcePlace, Validation};
 

@@ -21,20 +21,6 @@ pub struct StackUser {
     pub values: Vec<String>,
 }
 
-/// The members of the drift of a stack that is behind. They are sent in the same object.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-pub struct Behind {
-    /// The upstreams that have changed a value since the stack was applied with it. Any makes `drifted` true.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub behind: Vec<ChangedUpstream>,
-    /// Whether a failed apply has left the stack without resources. That makes `drifted` true.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub unapplied: bool,
-    /// With `behind`: the forma that the stack was last applied from.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub source_file: Option<String>,
-}
-
 /// A stack or a formation that another stack is behind.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ChangedUpstream {

@@ -2,21 +2,21 @@
 
 use super::{say, text};
 use crate::ui::text::counted;
-use formwork_api::{ScannedTarget, ScannedTargets};
+use formwork_api::ScannedTarget;
 
 /// The most types that a note names. More are only counted.
 const MAX_NAMED: usize = 4;
 
 /// Prints a line for each target that has gaps, and one for the default objects.
-pub(crate) fn print(scanned: &ScannedTargets) {
-    for note in notes(scanned) {
+pub(crate) fn print(targets: &[ScannedTarget]) {
+    for note in notes(targets) {
         say(format_args!("note: {}", text::lines(&note)));
     }
 }
 
-fn notes(scanned: &ScannedTargets) -> Vec<String> {
-    let mut notes: Vec<String> = scanned.targets.iter().filter_map(gaps).collect();
-    let defaults = scanned.targets.iter().map(|target| target.defaults).fold(0, u64::saturating_add);
+fn notes(targets: &[ScannedTarget]) -> Vec<String> {
+    let mut notes: Vec<String> = targets.iter().filter_map(gaps).collect();
+    let defaults = targets.iter().map(|target| target.defaults).fold(0, u64::saturating_add);
     if defaults > 0 {
         let objects = counted(defaults, "default object");
         notes.push(format!(
@@ -70,9 +70,8 @@ mod tests {
             "hidden": { "B": "skip" },
             "unsupported": [{ "kind": "view", "count": 8, "names": [] }], "defaults": 2,
         });
-        let scanned: ScannedTargets =
-            serde_json::from_value(json!({ "targets": [target] })).expect("a report");
-        insta::assert_snapshot!(notes(&scanned).join("\n"), @r"
+        let scanned: ScannedTarget = serde_json::from_value(target).expect("a report");
+        insta::assert_snapshot!(notes(&[scanned]).join("\n"), @r"
         scanned 1 type on `db`; saw but cannot manage 8 views; `skip` hides B; cannot scan 5 types; pass `--type` to scan G. `--json` has the lists
         `extract` leaves out 2 default objects of the cloud, unless its query has `default:true`
         ");

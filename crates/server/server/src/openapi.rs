@@ -181,19 +181,9 @@ fn schemas(own: &[Endpoint]) -> Map<String, Json> {
     add::<wire::OperationEnd>(&mut all);
     // Last, because adding a type adds the schemas that it refers to again.
     extend_plans(&mut all);
-    extend::<wire::ScannedTargets>(&mut all, "DiscoverAnswer");
     extend::<wire::TerraformPlan>(&mut all, "FormaAnswer");
     extend::<wire::PlannedOutputsAnswer>(&mut all, "FormaAnswer");
     extend::<wire::LastSync>(&mut all, "Graph");
-    for report in ["ProjectDrift", "StackDrift", "FormationDrift", "Synchronized", "DiscoverAnswer"] {
-        extend::<wire::Coverage>(&mut all, report);
-    }
-    for report in ["StackDrift", "FormationDrift"] {
-        extend::<wire::ComputedChanges>(&mut all, report);
-    }
-    extend::<wire::Behind>(&mut all, "StackDrift");
-    // After the types that contain it, since each of those adds its plain schema again.
-    extend::<wire::DriftOrigin>(&mut all, "ResourceDrift");
     // The platform's types (agents, tools…) have generated schemas for responses, creates and updates.
     let mut types = openapi_schemas();
     for route in rest_routes() {

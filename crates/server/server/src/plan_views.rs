@@ -62,6 +62,7 @@ fn overwritten_drift(change: &wire::PlanChange) -> Option<wire::ResourceDrift> {
         changed_after: None,
         first_seen_at: None,
         place: None,
+        patch: None,
     })
 }
 

@@ -159,7 +159,7 @@ pub(crate) async fn discover(session: &Session, arguments: &FormaDiscover) -> Re
     }
     print_decoded(&arguments.output, &found, shown::print_found)?;
     if arguments.output.output_consumer == Consumer::Human {
-        crate::ui::unscanned::print(&decode(&found)?);
+        crate::ui::unscanned::print(&decode::<formwork_api::DiscoverAnswer>(&found)?.targets);
     }
     let gaps = Gaps { unread: unread as u64, is_busy: false };
     gaps.report("discovery");

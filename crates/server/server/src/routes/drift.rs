@@ -9,8 +9,7 @@ use axum::extract::Request;
 use axum::http::StatusCode;
 use formwork_api as wire;
 use formwork_control as control;
-use formwork_core_model::{Json, ProjectId};
-use serde::Serialize;
+use formwork_core_model::ProjectId;
 
 pub(crate) fn endpoints() -> Vec<Endpoint> {
     vec![
@@ -93,40 +92,24 @@ async fn show_project(Admitted { app, principal, query }: Admitted) -> RouteResu
     let is_incomplete = is_unread || !drift.busy.is_empty();
     // A stack that could not be read completely counts as drifted. A busy one only makes the report incomplete.
     let drifted = is_unread || drift.stacks.iter().any(control::StackDrift::has_drifted);
-    let mut view =
-        covering(&wire::ProjectDrift { drifted, stacks: Vec::new(), busy: drift.busy }, is_incomplete);
-    view["stacks"] = drift.stacks.into_iter().map(stack_view).collect();
-    json(StatusCode::OK, &view)
+    let stacks = drift.stacks.into_iter().map(stack_view).collect();
+    json(StatusCode::OK, &wire::ProjectDrift { drifted, stacks, busy: drift.busy, incomplete: is_incomplete })
 }
 
-/// A report as JSON, with the member `incomplete` of [`Coverage`](wire::Coverage) merged in.
-pub(super) fn covering(report: &impl Serialize, is_incomplete: bool) -> Json {
-    let mut report = serde_json::json!(report);
-    crate::plan_views::merge(&mut report, &wire::Coverage { incomplete: is_incomplete });
-    report
-}
-
-fn stack_view(drift: control::StackDrift) -> Json {
-    let is_incomplete = drift.is_incomplete();
-    let origins: Vec<_> = drift.resources.iter().map(origin).collect();
-    let behind = wire::Behind {
-        behind: drift.behind.iter().map(changed_upstream).collect(),
-        unapplied: drift.is_unapplied,
-        source_file: drift.source_file.clone(),
-    };
-    let view = wire::StackDrift {
-        drifted: is_incomplete || drift.has_drifted(),
-        checked: drift.checked as u64,
-        resources: drift.resources.into_iter().map(resource).collect(),
+fn stack_view(drift: control::StackDrift) -> wire::StackDrift {
+    let with_patch = |found| wire::ResourceDrift { patch: patch_origin(&found), ..resource(found) };
+    wire::StackDrift {
+        drifted: drift.is_incomplete() || drift.has_drifted(),
+        incomplete: drift.is_incomplete(),
         stack: drift.stack,
         formation_id: drift.formation.map(|id| id.to_string()),
-    };
-    let mut report = with_computed(covering(&view, is_incomplete), drift.computed);
-    crate::plan_views::merge(&mut report, &behind);
-    for (entry, added) in report["resources"].as_array_mut().into_iter().flatten().zip(&origins) {
-        crate::plan_views::merge(entry, added);
+        checked: drift.checked as u64,
+        resources: drift.resources.into_iter().map(with_patch).collect(),
+        computed: drift.computed.into_iter().map(resource).collect(),
+        behind: drift.behind.iter().map(changed_upstream).collect(),
+        unapplied: drift.is_unapplied,
+        source_file: drift.source_file,
     }
-    report
 }
 
 pub(super) fn changed_upstream(upstream: &control::ChangedUpstream) -> wire::ChangedUpstream {
@@ -137,39 +120,29 @@ pub(super) fn changed_upstream(upstream: &control::ChangedUpstream) -> wire::Cha
     }
 }
 
-fn origin(drift: &control::ResourceDrift) -> wire::DriftOrigin {
-    let patch = drift.patch.as_ref().map(|found| {
-        let applied = found.applied.iter().map(|patch| wire::AppliedPatch {
-            operation_id: patch.operation.to_string(),
-            author: patch.author.clone(),
-            at: patch.at.into(),
-        });
-        wire::PatchOrigin {
-            created: found.is_created,
-            properties: found.properties.iter().map(ToString::to_string).collect(),
-            applied: applied.collect(),
-        }
+fn patch_origin(drift: &control::ResourceDrift) -> Option<wire::PatchOrigin> {
+    let found = drift.patch.as_ref()?;
+    let applied = found.applied.iter().map(|patch| wire::AppliedPatch {
+        operation_id: patch.operation.to_string(),
+        author: patch.author.clone(),
+        at: patch.at.into(),
     });
-    wire::DriftOrigin { patch }
+    Some(wire::PatchOrigin {
+        created: found.is_created,
+        properties: found.properties.iter().map(ToString::to_string).collect(),
+        applied: applied.collect(),
+    })
 }
 
-fn view(drift: control::StackDrift) -> Json {
-    let is_incomplete = drift.is_incomplete();
-    let view = wire::FormationDrift {
+fn view(drift: control::StackDrift) -> wire::FormationDrift {
+    wire::FormationDrift {
         formation_id: drift.formation.as_ref().map_or_default(ToString::to_string),
-        drifted: is_incomplete || drift.has_drifted(),
+        drifted: drift.is_incomplete() || drift.has_drifted(),
+        incomplete: drift.is_incomplete(),
         checked: drift.checked as u64,
         resources: drift.resources.into_iter().map(resource).collect(),
-    };
-    with_computed(covering(&view, is_incomplete), drift.computed)
-}
-
-fn with_computed(mut report: Json, computed: Vec<control::ResourceDrift>) -> Json {
-    crate::plan_views::merge(
-        &mut report,
-        &wire::ComputedChanges { computed: computed.into_iter().map(resource).collect() },
-    );
-    report
+        computed: drift.computed.into_iter().map(resource).collect(),
+    }
 }
 
 /// Converts one resource's drift to its form in a response.
@@ -189,6 +162,7 @@ pub(super) fn resource(resource: control::ResourceDrift) -> wire::ResourceDrift 
         changed_after: resource.changed_after.map(Into::into),
         first_seen_at: resource.first_seen.map(Into::into),
         place: resource.place.as_ref().map(Into::into),
+        patch: None,
     }
 }
 

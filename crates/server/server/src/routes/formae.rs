@@ -339,6 +339,9 @@ async fn discover(Admitted { app, principal, query }: Admitted, request: Request
         properties: found.properties,
     };
     let answer = wire::DiscoverAnswer {
+        // The report is incomplete if any type could not be listed.
+        incomplete: !left_out.is_empty(),
+        targets: coverage.into_iter().map(scanned_target).collect(),
         found: found.into_iter().map(view).collect(),
         left_out: left_out
             .into_iter()
@@ -349,12 +352,7 @@ async fn discover(Admitted { app, principal, query }: Admitted, request: Request
             })
             .collect(),
     };
-    // The report is incomplete if any type could not be listed.
-    let mut report = super::drift::covering(&answer, !answer.left_out.is_empty());
-    let mut scanned = wire::ScannedTargets::default();
-    scanned.targets.extend(coverage.into_iter().map(scanned_target));
-    crate::plan_views::merge(&mut report, &scanned);
-    json(StatusCode::OK, &report)
+    json(StatusCode::OK, &answer)
 }
 
 fn scanned_target(coverage: control::TargetCoverage) -> wire::ScannedTarget {

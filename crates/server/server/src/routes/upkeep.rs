@@ -63,14 +63,14 @@ async fn synchronize(Admitted { app, principal, .. }: Admitted, request: Request
     let wanted = control::Synchronize { project_id: body.project_id.map(ProjectId::from), query: body.query };
     // Not detached: a sync that is cancelled leaves nothing half done.
     let seen = app.control.sync.synchronize(&principal, &wanted).await?;
-    let is_incomplete = seen.is_incomplete();
-    json(StatusCode::OK, &drift::covering(&view(seen), is_incomplete))
+    json(StatusCode::OK, &view(seen))
 }
 
 fn view(seen: control::Synchronized) -> wire::Synchronized {
     let of_stack = |(stack, found)| wire::StackResourceDrift { stack, drift: drift::resource(found) };
     wire::Synchronized {
         drifted: seen.changed + seen.gone > 0 || seen.has_failed_reads(),
+        incomplete: seen.is_incomplete(),
         checked: seen.checked as u64,
         as_left: seen.as_left as u64,
         changed: seen.changed as u64,
