@@ -102,10 +102,10 @@ pub use plan::{
     CauseLink, Graph, GraphEdge, GraphNode, PlanChange, PlanDiff, PlanResult, UnauthorizedAction,
 };
 pub use plan_details::{
-    AwaitedOutput, ChangeDetails, InnerChange, KnownDrift, PlanDetails, PlanPart, PlanRefresh, PlannedHook,
+    AwaitedOutput, ChangeDetails, InnerChange, KnownDrift, PlanPart, PlanRefresh, PlannedHook,
     PropertyChange, SettingChange, WaitingForma,
 };
-pub use plan_effect::{CauseDetails, ChangeEffect, ShownAction};
+pub use plan_effect::{ChangeEffect, ShownAction};
 pub use progress::{CallProgress, PROGRESS_HEADER, RequestProgress, TargetProgress};
 pub use project::{Project, TraceContentMode};
 pub use purge::{PurgedFormation, SecretOutputPurge};

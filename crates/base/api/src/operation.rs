@@ -68,6 +68,15 @@ pub struct SavedPlan {
     pub formation_id: Option<String>,
     /// When it was created.
     pub created_at: Time,
+    /// Of a plan that is only shown: the errors that applying it would end with, as far as they are known.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub refusals: Vec<ErrorDetail>,
+    /// The resources that the plan has not read. Absent if it was to read all.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub refresh: Option<crate::PlanRefresh>,
+    /// How many rules have checked how many changes. Absent if there are no rules.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rule_checks: Option<crate::RuleChecks>,
 }
 
 /// One step of a plan.

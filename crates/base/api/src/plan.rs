@@ -1,12 +1,15 @@
 //! The wire types of plans and dependency graphs.
 
-use crate::{Detail, SourcePlace};
+use crate::{
+    CauseKind, ChangeDetails, ChangeEffect, Detail, ErrorDetail, Lookup, PlanPart, PlanRefresh, PlannedHook,
+    RuleChecks, SettingChange, SourcePlace, StackUser, WaitingForma,
+};
 use formwork_model::{Json, Unabsorbed};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 /// The response to a plan request.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct PlanResult {
     /// One change per resource, and one for each object that an earlier operation replaced and left.
     pub changes: Vec<PlanChange>,
@@ -18,6 +21,39 @@ pub struct PlanResult {
     /// The warnings.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<Detail>,
+    /// The policies, descriptions and outputs that the plan adds, changes or removes.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub settings: Vec<SettingChange>,
+    /// Of a plan that is only shown: the errors that applying it would end with, as far as they are known.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub refusals: Vec<ErrorDetail>,
+    /// The lookups that the forma was evaluated with.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub lookups: Vec<Lookup>,
+    /// The stacks outside the plan that use values which it changes. Its warnings name them too.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub users: Vec<StackUser>,
+    /// The resources that the plan has not read. Absent if it was to read all.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub refresh: Option<PlanRefresh>,
+    /// Whether a failure of its apply is restored. The warnings `cannot-be-undone` name the exceptions.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub restores: bool,
+    /// Whether a failure of its apply deletes the objects that it has created.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub rolls_back: bool,
+    /// The hooks that applying it runs, such as those of a Helm chart. Those of one release are in their order.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub hooks: Vec<PlannedHook>,
+    /// How many rules have checked how many changes. Absent if there are no rules.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rule_checks: Option<RuleChecks>,
+    /// Of a plan of several formae: their files, upstream first, whether they change or not.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub parts: Vec<PlanPart>,
+    /// The formae that the plan leaves out. They need another plan once it is applied.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub waiting: Vec<WaitingForma>,
 }
 
 /// The planned change to one resource.
@@ -52,6 +88,12 @@ pub struct PlanChange {
     /// Where it is declared.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub place: Option<SourcePlace>,
+    /// Its targets, changed properties and inner changes.
+    #[serde(flatten)]
+    pub details: ChangeDetails,
+    /// The action to show, and whether it destroys data.
+    #[serde(flatten)]
+    pub effect: ChangeEffect,
 }
 
 /// The properties that a change compares, credentials masked.
@@ -73,6 +115,11 @@ pub struct CauseLink {
     /// Its location in the source.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub place: Option<SourcePlace>,
+    /// In a change, the kind of reason: `new`, `replacement`, `property`, `setting`, `drift`, `reference`, `upstream` (a
+    /// reason of the resource that the reference leads to) or `other`. A newer server may have others.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<String>)]
+    pub kind: Option<CauseKind>,
 }
 
 /// An action that the caller may not do.

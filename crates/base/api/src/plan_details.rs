@@ -1,50 +1,10 @@
-//! Members that a plan has on the wire in addition to those of [`PlanResult`](crate::PlanResult) and
-//! [`PlanChange`](crate::PlanChange). Deserialize the same JSON object into these types to read them.
+//! The parts of a [`PlanResult`](crate::PlanResult) and of its changes.
 
-use crate::{ErrorDetail, SourcePlace, Time};
+use crate::{SourcePlace, Time};
 use formwork_model::{Digest, Json, Path, Planned, PlannedLeaf, Segment, Stored, StoredLeaf, Tree};
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::json;
 use utoipa::ToSchema;
-
-/// Further members of a plan.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
-pub struct PlanDetails {
-    /// The policies, descriptions and outputs that the plan adds, changes or removes.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub settings: Vec<SettingChange>,
-    /// Of a plan that is only shown: the errors that applying it would end with, as far as they are known.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub refusals: Vec<ErrorDetail>,
-    /// The lookups that the forma was evaluated with.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub lookups: Vec<crate::Lookup>,
-    /// The stacks outside the plan that use values which it changes. Its warnings name them too.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub users: Vec<crate::StackUser>,
-    /// The resources that the plan has not read. Absent if it was to read all.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub refresh: Option<PlanRefresh>,
-    /// Whether a failure of its apply is restored. The warnings `cannot-be-undone` name the exceptions.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub restores: bool,
-    /// Whether a failure of its apply deletes the objects that it has created.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub rolls_back: bool,
-    /// The hooks that applying it runs, such as those of a Helm chart. Those of one release are in their order.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub hooks: Vec<PlannedHook>,
-    /// How many rules have checked how many changes. Absent if there are no rules.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub rule_checks: Option<crate::RuleChecks>,
-    /// Of a plan of several formae: their files, upstream first, whether they change or not.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub parts: Vec<PlanPart>,
-    /// The formae that the plan leaves out. They need another plan once it is applied.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub waiting: Vec<WaitingForma>,
-}
 
 /// One of the formae that are planned together.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -102,7 +62,7 @@ pub struct PlannedHook {
     pub on_failure: bool,
 }
 
-/// Further members of a change.
+/// The targets, changed properties and inner changes of a change.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[non_exhaustive]
 #[expect(clippy::struct_excessive_bools, reason = "independent members on the wire")]

@@ -1,7 +1,6 @@
 //! The members with which a change describes itself. Like [`ChangeDetails`](crate::ChangeDetails), they are sent in the
 //! object of a [`PlanChange`](crate::PlanChange).
 
-use formwork_core_model::CauseKind;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -123,14 +122,4 @@ impl From<ShownAction> for String {
     fn from(action: ShownAction) -> Self {
         action.as_str().to_owned()
     }
-}
-
-/// Further members of a link of a change's cause.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-pub struct CauseDetails {
-    /// In a change, the kind of reason: `new`, `replacement`, `property`, `setting`, `drift`, `reference`, `upstream` (a
-    /// reason of the resource that the reference leads to) or `other`. A newer server may have others.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schema(value_type = Option<String>)]
-    pub kind: Option<CauseKind>,
 }

@@ -2,14 +2,14 @@
 //!
 //! Most responses are read as the wire type that the server writes. The views here are for those
 //! whose wire type would lose something or fail: it has a closed enum that a newer agent may extend,
-//! it is split over several types, or it is free-form JSON. A view ignores members that it does not
+//! or it is free-form JSON. A view ignores members that it does not
 //! know, and has a default for each that an agent may leave out.
 //!
 //! A view cannot be serialized. To pass a response on, pass on the JSON that it was decoded from.
 
 use crate::plan_details::present;
 use crate::{
-    CauseKind, ChangeDetails, ChangeEffect, Detail, ErrorDetail, PlanDiff, SettingChange, SourcePlace, Time,
+    CauseLink, ChangeDetails, ChangeEffect, Detail, ErrorDetail, PlanDiff, SettingChange, SourcePlace, Time,
     TransportError, UnauthorizedAction, Unseen,
 };
 use formwork_model::Json;
@@ -24,7 +24,7 @@ pub fn decode<T: DeserializeOwned>(body: &Json) -> Result<T, TransportError> {
     T::deserialize(body).map_err(|source| TransportError::Unexpected { status: 200, source: Some(source) })
 }
 
-/// A [`PlanResult`](crate::PlanResult) with its [`PlanDetails`](crate::PlanDetails).
+/// A [`PlanResult`](crate::PlanResult).
 #[derive(Clone, Debug, Deserialize)]
 pub struct Plan {
     /// One change for each resource.
@@ -67,7 +67,7 @@ pub struct Plan {
     pub warnings: Vec<Detail>,
 }
 
-/// A [`PlanChange`](crate::PlanChange) with its [`ChangeDetails`] and its [`ChangeEffect`].
+/// A [`PlanChange`](crate::PlanChange).
 #[derive(Clone, Debug, Deserialize)]
 pub struct Change {
     /// The stack, if the plan may have several.
@@ -84,7 +84,7 @@ pub struct Change {
     pub diff: Option<PlanDiff>,
     /// The reasons for the change.
     #[serde(default)]
-    pub cause: Vec<Cause>,
+    pub cause: Vec<CauseLink>,
     /// The location of the declaration.
     pub place: Option<SourcePlace>,
     /// Its targets, changed properties and inner changes.
@@ -103,17 +103,6 @@ impl Change {
             && self.resource_type == drifted.resource_type
             && self.physical_resource_id.as_ref().is_none_or(|id| *id == drifted.physical_resource_id)
     }
-}
-
-/// A [`CauseLink`](crate::CauseLink) with its [`CauseDetails`](crate::CauseDetails).
-#[derive(Clone, Debug, Deserialize)]
-pub struct Cause {
-    /// The sentence.
-    pub text: String,
-    /// The location that it is about.
-    pub place: Option<SourcePlace>,
-    /// The kind of reason.
-    pub kind: Option<CauseKind>,
 }
 
 /// A [`FormaAnswer`](crate::FormaAnswer).

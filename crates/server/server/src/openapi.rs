@@ -180,7 +180,7 @@ fn schemas(own: &[Endpoint]) -> Map<String, Json> {
     add::<wire::WaitingFor>(&mut all);
     add::<wire::OperationEnd>(&mut all);
     // Last, because adding a type adds the schemas that it refers to again.
-    extend_plans(&mut all);
+    extend::<wire::OperationDetails>(&mut all, "Operation");
     extend::<wire::TerraformPlan>(&mut all, "FormaAnswer");
     extend::<wire::PlannedOutputsAnswer>(&mut all, "FormaAnswer");
     extend::<wire::LastSync>(&mut all, "Graph");
@@ -203,19 +203,6 @@ fn schemas(own: &[Endpoint]) -> Map<String, Json> {
     close_bodies(&mut all, own);
     all.sort_keys();
     all
-}
-
-/// Gives the schemas of plans and operations the members that their published types do not have.
-fn extend_plans(all: &mut Map<String, Json>) {
-    extend::<wire::PlanDetails>(all, "PlanResult");
-    extend::<wire::OperationDetails>(all, "Operation");
-    extend::<wire::ChangeDetails>(all, "PlanChange");
-    extend::<wire::ChangeEffect>(all, "PlanChange");
-    extend::<wire::CauseDetails>(all, "CauseLink");
-    for name in ["refusals", "refresh"] {
-        let property = all["PlanResult"]["properties"][name].clone();
-        all["SavedPlan"]["properties"][name] = property;
-    }
 }
 
 /// Gives a published schema the optional members of `T`, which are sent in the same object.

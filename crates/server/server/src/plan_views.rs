@@ -1,24 +1,27 @@
-//! Converts plans to JSON responses. Members that the published `wire` types do not have are merged into their JSON.
+//! Converts plans to JSON responses.
 
+use crate::failure::{detail, listed_refusal};
 use crate::views;
 use formwork_api as wire;
 use formwork_control as control;
 use formwork_core_model::restore::RestoreRole;
-use formwork_core_model::{Action, CauseKind, Failure, Hook, Json, Plan, Step, Unabsorbed, Undo};
+use formwork_core_model::{Action, Hook, Json, Plan, Step, Unabsorbed, Undo};
 use formwork_forma_model::{Lookup, PartStacks, Waiting};
 use serde::Serialize;
 
 /// The plan of a formation.
-pub(crate) fn formation(planned: control::PlannedForma) -> Json {
-    let details = planned.changes.iter().map(AddedMembers::from_change).collect();
-    let mut further = refusing(&planned.refusals);
-    further.refresh = planned.refresh.as_ref().map(refresh);
-    further.rule_checks = planned.rule_checks.map(rule_checks);
-    further.users = planned.users.iter().map(stack_user).collect();
-    let mut plan = serde_json::json!(views::planned(planned));
-    add_details(&mut plan, details);
-    merge(&mut plan, &further);
-    plan
+pub(crate) fn formation(planned: control::PlannedForma) -> wire::PlanResult {
+    wire::PlanResult {
+        changes: planned.changes.into_iter().map(change).collect(),
+        unauthorized_actions: planned.unauthorized.into_iter().map(denied).collect(),
+        plan_hash: planned.hash.to_string(),
+        warnings: planned.warnings.iter().map(detail).collect(),
+        refusals: planned.refusals.into_iter().map(listed_refusal).collect(),
+        users: planned.users.iter().map(stack_user).collect(),
+        refresh: planned.refresh.as_ref().map(refresh),
+        rule_checks: planned.rule_checks.map(rule_checks),
+        ..Default::default()
+    }
 }
 
 /// The plan of a formation, as the response to a command on a forma with this one stack.
@@ -32,18 +35,16 @@ pub(crate) fn formation_as_stack(mut planned: control::PlannedForma, stack: &str
         setting.stack = Some(stack.to_owned());
     }
     let changes_required = planned.changes_anything();
-    let mut answer = forma(planned, |mut plan| {
+    forma(planned, |mut plan| {
         for change in &mut plan.changes {
             change.stack = Some(stack.to_owned());
         }
+        // The plan of a template does not announce its hooks or its rollback.
+        plan.hooks.clear();
+        plan.rolls_back = false;
         let drift = plan.changes.iter().filter_map(overwritten_drift).collect();
         wire::FormaAnswer { command_id: None, changes_required, plan, drift, plan_file: None }
-    });
-    // The plan of a template does not announce its hooks or its rollback.
-    if let Some(plan) = answer["plan"].as_object_mut() {
-        plan.retain(|name, _| name != "hooks" && name != "rolls_back");
-    }
-    answer
+    })
 }
 
 /// The drift that a change of a formation overwrites.
@@ -67,20 +68,24 @@ fn overwritten_drift(change: &wire::PlanChange) -> Option<wire::ResourceDrift> {
 }
 
 /// A saved plan of a formation.
-pub(crate) fn saved(saved: &control::SavedPlanView) -> Json {
-    let mut plan = serde_json::json!(views::saved_plan(saved));
-    let mut further = refusing(&saved.refusals);
-    further.refresh = saved.refresh.as_ref().map(refresh);
-    further.rule_checks = saved.rule_checks.map(rule_checks);
-    merge(&mut plan, &further);
-    plan
+pub(crate) fn saved(saved: &control::SavedPlanView) -> wire::SavedPlan {
+    wire::SavedPlan {
+        plan: views::operation_plan(&saved.plan, saved.hash),
+        formation_id: saved.formation.as_ref().map(ToString::to_string),
+        created_at: saved.created_at.into(),
+        refusals: saved.refusals.iter().cloned().map(listed_refusal).collect(),
+        refresh: saved.refresh.as_ref().map(refresh),
+        rule_checks: saved.rule_checks.map(rule_checks),
+    }
 }
 
-/// Plan details that hold only these refusals.
-fn refusing(refusals: &[Failure]) -> wire::PlanDetails {
-    let mut further = wire::PlanDetails::default();
-    further.refusals = refusals.iter().cloned().map(crate::failure::listed_refusal).collect();
-    further
+/// Converts an action of a plan that the caller is not allowed.
+fn denied(denied: control::DeniedAction) -> wire::UnauthorizedAction {
+    wire::UnauthorizedAction {
+        logical_id: denied.logical_id,
+        resource_type: denied.resource_type.to_string(),
+        action: denied.action,
+    }
 }
 
 /// Converts the report of which objects the plan read, and of the drift that was known already.
@@ -125,20 +130,7 @@ pub(crate) fn forma(
     planned: control::PlannedForma,
     answer: impl FnOnce(wire::PlanResult) -> wire::FormaAnswer,
 ) -> Json {
-    let details = planned.changes.iter().map(AddedMembers::from_change).collect();
-    let mut further = refusing(&planned.refusals);
-    further.settings = planned.settings.iter().map(setting).collect();
-    further.users = planned.users.iter().map(stack_user).collect();
-    further.lookups = planned.lookups.iter().map(lookup_view).collect();
-    further.refresh = planned.refresh.as_ref().map(refresh);
-    further.rule_checks = planned.rule_checks.map(rule_checks);
-    further.parts = planned.composition.parts.iter().map(part).collect();
-    further.waiting = planned.composition.waiting.iter().map(waiting).collect();
-    further.hooks = hooks(&planned.plan);
-    further.restores = planned.plan.restore == Some(RestoreRole::Apply);
-    further.rolls_back =
-        !further.restores && planned.plan.steps.iter().any(|step| step.undo == Undo::DeleteCreated);
-    let mut plan = views::planned_forma(planned);
+    let mut plan = forma_plan(planned);
     // The properties may be large, and converting would copy them. So they are moved around the conversion.
     let take = |diff: &mut wire::PlanDiff| (diff.desired.take(), diff.current.take());
     let diffs: Vec<_> = plan.changes.iter_mut().map(|change| change.diff.as_mut().map(take)).collect();
@@ -149,9 +141,28 @@ pub(crate) fn forma(
             change["diff"]["current"] = current.unwrap_or_default();
         }
     }
-    add_details(&mut answer["plan"], details);
-    merge(&mut answer["plan"], &further);
     answer
+}
+
+/// The plan of a forma, in which each change names its stack.
+fn forma_plan(mut planned: control::PlannedForma) -> wire::PlanResult {
+    let changes = std::mem::take(&mut planned.changes);
+    let with_stack = |found: control::PlanChange| {
+        let stack = planned.plan.stacks.iter().find(|stack| stack.id == found.stack);
+        wire::PlanChange { stack: stack.map(|stack| stack.key.name.to_string()), ..change(found) }
+    };
+    let restores = planned.plan.restore == Some(RestoreRole::Apply);
+    wire::PlanResult {
+        changes: changes.into_iter().map(with_stack).collect(),
+        settings: planned.settings.iter().map(setting).collect(),
+        lookups: planned.lookups.iter().map(lookup_view).collect(),
+        parts: planned.composition.parts.iter().map(part).collect(),
+        waiting: planned.composition.waiting.iter().map(waiting).collect(),
+        hooks: hooks(&planned.plan),
+        restores,
+        rolls_back: !restores && planned.plan.steps.iter().any(|step| step.undo == Undo::DeleteCreated),
+        ..formation(planned)
+    }
 }
 
 fn part(part: &PartStacks) -> wire::PlanPart {
@@ -206,37 +217,20 @@ fn hooks(plan: &Plan) -> Vec<wire::PlannedHook> {
     views
 }
 
-/// Merges the added members into each of a plan's changes. Both lists have the same order.
-fn add_details(plan: &mut Json, details: Vec<AddedMembers>) {
-    for (change, details) in plan["changes"].as_array_mut().into_iter().flatten().zip(details) {
-        details.add_to(change);
-    }
-}
-
-/// The members of one change that [`wire::PlanChange`] does not have.
-struct AddedMembers {
-    details: wire::ChangeDetails,
-    effect: wire::ChangeEffect,
-    cause_kinds: Vec<CauseKind>,
-}
-
-impl AddedMembers {
-    fn from_change(change: &control::PlanChange) -> Self {
-        Self {
-            details: change_details(change),
-            effect: effect(&change.details),
-            cause_kinds: cause_kinds(change),
-        }
-    }
-
-    /// Merges the members into a change's JSON, and each kind into its link of the cause.
-    fn add_to(self, change: &mut Json) {
-        merge(change, &self.details);
-        merge(change, &self.effect);
-        let links = change.get_mut("cause").and_then(Json::as_array_mut);
-        for (link, kind) in links.into_iter().flatten().zip(self.cause_kinds) {
-            merge(link, &wire::CauseDetails { kind: Some(kind) });
-        }
+/// Converts a change, without its stack.
+fn change(change: control::PlanChange) -> wire::PlanChange {
+    wire::PlanChange {
+        details: change_details(&change),
+        effect: effect(&change.details),
+        cause: cause(&change),
+        stack: None,
+        logical_id: change.logical_id,
+        resource_type: change.resource_type.to_string(),
+        action: change.action.to_owned(),
+        physical_resource_id: change.physical_resource_id.map(|id| id.to_string()),
+        diff: change.diff,
+        drift: change.drift,
+        place: change.place.as_ref().map(Into::into),
     }
 }
 
@@ -289,15 +283,19 @@ fn effect(details: &control::ChangeDetails) -> wire::ChangeEffect {
     view
 }
 
-/// The kind of each link in a change's cause. A plan from the store or a file has only the links' texts, so the kinds
-/// are inferred from those.
-fn cause_kinds(change: &control::PlanChange) -> Vec<CauseKind> {
+/// The links of a change's cause, with their kinds. A plan from the store or a file has only the links' texts, so the
+/// kinds are inferred from those.
+fn cause(change: &control::PlanChange) -> Vec<wire::CauseLink> {
     let Some(cause) = &change.cause else { return Vec::new() };
+    let mut links = views::cause(cause);
     let kinds: Option<Vec<_>> = cause.0.iter().map(|link| link.kind).collect();
-    kinds.unwrap_or_else(|| {
-        let links = views::cause(cause);
+    let kinds = kinds.unwrap_or_else(|| {
         wire::stored_plans::cause_kinds(&change.logical_id, links.iter().map(|link| link.text.as_str()))
-    })
+    });
+    for (link, kind) in links.iter_mut().zip(kinds) {
+        link.kind = Some(kind);
+    }
+    links
 }
 
 fn property(change: &control::PropertyChange) -> wire::PropertyChange {

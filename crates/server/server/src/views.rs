@@ -6,7 +6,7 @@ use formwork_api as wire;
 use formwork_control as control;
 use formwork_core_model::{
     Cause, Condition, Event, EventAction, EventStatus, Guard, Json, NativeId, OnFailure, Plan, PlanHash, Row,
-    StackId, Step, Timestamp,
+    Step, Timestamp,
 };
 use formwork_engine_core::{Waiting, WaitsFor};
 use formwork_platform::TraceContentMode;
@@ -177,63 +177,13 @@ fn command_update(update: &control::ResourceUpdate) -> wire::CommandUpdate {
     }
 }
 
-/// Converts the plan of a formation.
-pub(crate) fn planned(planned: control::PlannedForma) -> wire::PlanResult {
-    wire::PlanResult {
-        changes: planned.changes.into_iter().map(|change| plan_change(change, None)).collect(),
-        unauthorized_actions: planned.unauthorized.into_iter().map(denied).collect(),
-        plan_hash: planned.hash.to_string(),
-        warnings: planned.warnings.iter().map(detail).collect(),
-    }
-}
-
-/// Converts the plan of a forma, in which each change names its stack.
-pub(crate) fn planned_forma(planned: control::PlannedForma) -> wire::PlanResult {
-    let stack_of = |id: &StackId| {
-        let stack = planned.plan.stacks.iter().find(|stack| stack.id == *id);
-        stack.map(|stack| stack.key.name.to_string())
-    };
-    let changes = planned.changes.into_iter().map(|change| {
-        let stack = stack_of(&change.stack);
-        plan_change(change, stack)
-    });
-    wire::PlanResult {
-        changes: changes.collect(),
-        unauthorized_actions: planned.unauthorized.into_iter().map(denied).collect(),
-        plan_hash: planned.hash.to_string(),
-        warnings: planned.warnings.iter().map(detail).collect(),
-    }
-}
-
-fn plan_change(change: control::PlanChange, stack: Option<String>) -> wire::PlanChange {
-    wire::PlanChange {
-        stack,
-        logical_id: change.logical_id,
-        resource_type: change.resource_type.to_string(),
-        action: change.action.to_owned(),
-        physical_resource_id: change.physical_resource_id.map(|id| id.to_string()),
-        diff: change.diff,
-        drift: change.drift,
-        cause: change.cause.as_ref().map_or_default(cause),
-        place: change.place.as_ref().map(Into::into),
-    }
-}
-
 pub(crate) fn cause(cause: &Cause) -> Vec<wire::CauseLink> {
     let link = |link: &formwork_core_model::CauseLink| wire::CauseLink {
         text: link.text.clone(),
         place: link.place.as_ref().map(Into::into),
+        kind: None,
     };
     cause.0.iter().map(link).collect()
-}
-
-/// Converts an action of a plan that the caller is not allowed.
-fn denied(denied: control::DeniedAction) -> wire::UnauthorizedAction {
-    wire::UnauthorizedAction {
-        logical_id: denied.logical_id,
-        resource_type: denied.resource_type.to_string(),
-        action: denied.action,
-    }
 }
 
 pub(crate) fn formation(view: control::FormationView) -> wire::Formation {
@@ -302,15 +252,7 @@ pub(crate) fn operation(view: &control::OperationView) -> wire::Operation {
     }
 }
 
-pub(crate) fn saved_plan(view: &control::SavedPlanView) -> wire::SavedPlan {
-    wire::SavedPlan {
-        plan: operation_plan(&view.plan, view.hash),
-        formation_id: view.formation.as_ref().map(ToString::to_string),
-        created_at: view.created_at.into(),
-    }
-}
-
-fn operation_plan(plan: &Plan, hash: PlanHash) -> wire::OperationPlan {
+pub(crate) fn operation_plan(plan: &Plan, hash: PlanHash) -> wire::OperationPlan {
     wire::OperationPlan { hash: hash.to_string(), steps: plan.steps.iter().map(planned_step).collect() }
 }
 

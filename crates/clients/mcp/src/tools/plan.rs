@@ -132,7 +132,7 @@ fn entries(result: &FormaResult) -> Vec<Value> {
 
 /// The chain of reasons for a change, each with its source line if it has one.
 fn causes(change: &Change) -> Vec<String> {
-    let link = |link: &formwork_api::view::Cause| match at(link.place.as_ref()) {
+    let link = |link: &formwork_api::CauseLink| match at(link.place.as_ref()) {
         Some(place) => format!("{} ({place})", link.text),
         None => link.text.clone(),
     };

@@ -173,7 +173,7 @@ async fn plan(Admitted { app, principal, query }: Admitted, request: Request) ->
     let stack = query.text(AS_STACK.name);
     let view = |planned| match stack {
         Some(stack) => crate::plan_views::formation_as_stack(planned, stack),
-        None => crate::plan_views::formation(planned),
+        None => serde_json::json!(crate::plan_views::formation(planned)),
     };
     let reader = BodyReader::in_project(Gate::PlanFormation, app.options.formation_body);
     let body: PlanFormation = reader.read(&app, &principal, request).await?;

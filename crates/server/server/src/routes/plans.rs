@@ -72,10 +72,10 @@ async fn check(Admitted { app, principal, query }: Admitted, Id(id): Id, request
     let name = body.name.as_deref();
     let saved =
         app.control.formations.saved_plan(&principal, hash, ObservePolicy::Live, name, &options).await?;
-    let mut answer = crate::plan_views::saved(&saved);
+    let mut answer = serde_json::json!(crate::plan_views::saved(&saved));
     let warnings: Vec<_> = saved.warnings.iter().map(crate::failure::detail).collect();
     answer["warnings"] = serde_json::json!(warnings);
-    answer["targets"] = crate::plan_views::formation(saved.targets)["changes"].take();
+    answer["targets"] = serde_json::json!(crate::plan_views::formation(saved.targets).changes);
     json(StatusCode::OK, &answer)
 }
 
