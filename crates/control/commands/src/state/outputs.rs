@@ -49,7 +49,8 @@ impl Formae {
                 .into_iter()
                 .find(|outputs| outputs.stack == stack)
                 .ok_or_else(|| ControlError::not_found("Stack", stack))?;
-            let mut outputs = ReadableOutputs { public: found.values, secret: IndexMap::new() };
+            let mut outputs =
+                ReadableOutputs { public: found.outputs.into_iter().collect(), secret: IndexMap::new() };
             // Such a caller has asked for no secret, so the audit log gets no denial.
             if !may_any(principal, &[APPLY, READ_SECRETS], project, stack) {
                 return Ok(outputs);
