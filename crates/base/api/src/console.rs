@@ -6,7 +6,6 @@ use utoipa::ToSchema;
 
 /// The ways in which a person can sign in.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct ConsoleOptions {
     /// Whether passwords are accepted, and a user exists.
     pub password: bool,
@@ -47,7 +46,6 @@ impl fmt::Debug for ConsoleLogin {
 
 /// A link that signs one browser in: the console's address, followed by `#code=CODE`.
 #[derive(Clone, Default, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct ConsoleLink {
     /// The code. It works once.
     pub code: String,

@@ -8,7 +8,6 @@ use utoipa::ToSchema;
 
 /// The extent of the scan of one target. Types that the request does not select are in no list.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct ScannedTarget {
     /// The target's label.
     pub target: String,

@@ -19,7 +19,6 @@ pub const MAX_SOURCE_TEXT: usize = 500;
 
 /// Who started an operation, from where, and why. The client reports `host`, `commit`, `dirty`, `file` and `message`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct Provenance {
     /// The user who owns the credential. For a data directory's own token, the account on the client's machine.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -71,7 +70,6 @@ pub struct Provenance {
 
 /// The origin of each property of a resource.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct Blame {
     /// `STACK/TYPE/LABEL`.
     pub address: String,
@@ -97,7 +95,6 @@ pub struct Blame {
 
 /// One object of a Terraform root or module call, with its last change.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct BlamedObject {
     /// Its address there.
     pub address: String,
@@ -114,7 +111,6 @@ pub struct BlamedObject {
 
 /// One applied property. Secrets read `{"no_echo": true}`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct BlamedProperty {
     /// Its path.
     pub path: String,
@@ -157,7 +153,6 @@ pub struct BlamedOperation {
 
 /// A request to return a stack's resources to their declarations after an earlier operation.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct Rollback {
     /// The project; the default one if not given.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -191,7 +186,6 @@ pub struct Rollback {
 
 /// A request to give a generator a new value, and to update the resources that use it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct Rotation {
     /// The project; the default one if not given.
     #[serde(default, skip_serializing_if = "Option::is_none")]

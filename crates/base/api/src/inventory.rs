@@ -86,7 +86,6 @@ pub struct InstalledPlugin {
 /// The Pkl schema of an installed plugin, for a client that does not have the plugin.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
-#[non_exhaustive]
 pub struct PluginSchema {
     /// The plugin's version.
     pub version: String,

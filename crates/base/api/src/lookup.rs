@@ -8,7 +8,6 @@ use utoipa::ToSchema;
 
 /// A request for one lookup. Nothing is stored.
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct LookupRequest {
     /// The project; the default one if not given.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -44,7 +43,6 @@ impl fmt::Debug for LookupRequest {
 
 /// The result of a lookup.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct LookupAnswer {
     /// The lookup with its values; absent if `recorded` was set.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -68,7 +66,6 @@ pub struct PlannedOutputsAnswer {
 
 /// The outputs that the stacks of a merged forma will have once it is applied, and the objects that change for that.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct PlannedOutputs {
     /// By the labels of the stacks, as the values of a lookup. `{"$unknown": 0}` is known only after the apply.
     #[schema(value_type = Object)]

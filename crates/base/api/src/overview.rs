@@ -37,7 +37,6 @@ pub struct StackName {
 
 /// A stack or a formation.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct StackOverview {
     /// Its name.
     pub name: String,

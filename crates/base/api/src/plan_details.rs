@@ -17,7 +17,6 @@ pub struct PlanPart {
 
 /// A forma that cannot be evaluated until an output exists, or a chart that looks up an object which the plan writes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct WaitingForma {
     /// Its file; `STACK/LABEL` for a chart.
     pub source: String,
@@ -64,7 +63,6 @@ pub struct PlannedHook {
 
 /// The targets, changed properties and inner changes of a change.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 #[expect(clippy::struct_excessive_bools, reason = "independent members on the wire")]
 pub struct ChangeDetails {
     /// The target of the object; of the old one, if it is replaced.
@@ -281,7 +279,6 @@ fn key(name: &str) -> String {
 
 /// The resources that a plan has not read. It takes their stored state for the live one.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct PlanRefresh {
     /// `changed` or `none`.
     pub mode: String,

@@ -61,7 +61,6 @@ pub struct SupersededReviews {
 
 /// A plan that is kept on the server for approval.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct Review {
     /// Its id.
     pub id: String,
@@ -190,7 +189,6 @@ pub struct DecideReview {
 
 /// A stack or formation that only an approved review can change.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct ApprovalRequirement {
     /// The project; the default one if not given.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -48,7 +48,6 @@ pub struct StoreRule {
 
 /// A rule that the server enforces.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct Rule {
     /// Its name.
     pub name: String,

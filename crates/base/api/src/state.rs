@@ -7,7 +7,6 @@ use utoipa::ToSchema;
 
 /// One resource in the state. Secrets read `{"no_echo": true}`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct StateEntry {
     /// `STACK/TYPE/LABEL`.
     pub address: String,
@@ -55,7 +54,6 @@ pub struct StateObject {
 
 /// A request to change the state without calling a provider.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct StateCommand {
     /// The project; the default one if not given.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -72,7 +70,6 @@ pub struct StateCommand {
 
 /// A request to give a resource another stack or label without calling a provider.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct StateMove {
     /// The project; the default one if not given.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -7,7 +7,6 @@ use utoipa::ToSchema;
 
 /// A request for the forma that declares the objects of a Terraform state. Nothing is stored.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct TerraformExtract {
     /// The project; the default one if not given.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -27,7 +26,6 @@ pub struct TerraformExtract {
 
 /// A new target for one provider configuration.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct TerraformTarget {
     /// Its label.
     pub label: String,
@@ -40,7 +38,6 @@ pub struct TerraformTarget {
 
 /// One object of a Terraform state.
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct TerraformResource {
     /// Its label.
     pub label: String,

@@ -272,11 +272,12 @@ mod tests {
     fn a_short_name_is_completed_only_if_one_stack_has_it() {
         let entries =
             [("web", "web"), ("web", "conf"), ("web", "both"), ("db", "both")].map(|(stack, label)| {
-                let mut entry = StateEntry::default();
-                entry.stack = stack.to_owned();
-                entry.label = label.to_owned();
-                entry.target = "here".to_owned();
-                entry
+                StateEntry {
+                    stack: stack.to_owned(),
+                    label: label.to_owned(),
+                    target: "here".to_owned(),
+                    ..Default::default()
+                }
             });
         for name in ["web", "conf", "conf@here", "conf/aws_vpc.this"] {
             assert_eq!(stack_of(name, &entries), Some("web"), "{name}");

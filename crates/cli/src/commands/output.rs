@@ -176,10 +176,11 @@ fn choose(
 
 /// The outputs of a formation, in the form of a stack's.
 pub(super) fn of_formation(formation: FormationOutputs) -> StackOutputs {
-    let mut stack = StackOutputs::default();
-    stack.stack = formation.name;
-    stack.outputs = formation.outputs.unwrap_or_default();
-    stack
+    StackOutputs {
+        stack: formation.name,
+        outputs: formation.outputs.unwrap_or_default(),
+        ..Default::default()
+    }
 }
 
 /// The outputs of the project's formations.

@@ -90,35 +90,32 @@ fn denied(denied: control::DeniedAction) -> wire::UnauthorizedAction {
 
 /// Converts the report of which objects the plan read, and of the drift that was known already.
 fn refresh(report: &control::RefreshReport) -> wire::PlanRefresh {
-    let mut view = wire::PlanRefresh::default();
-    report.mode.name().clone_into(&mut view.mode);
-    view.unread = report.unread;
-    view.oldest_read_at = report.last_read.map(|(oldest, _)| oldest.into());
-    view.newest_read_at = report.last_read.map(|(_, newest)| newest.into());
-    view.last_read_unknown = report.last_read_unknown;
-    for change in &report.known_drift {
-        view.known_drift.push(wire::KnownDrift {
-            stack: change.stack.clone(),
-            logical_id: change.label.to_string(),
-            resource_type: change.type_name.to_string(),
-            status: String::from(if change.is_gone { "gone" } else { "changed" }),
-            paths: change.paths.iter().map(formwork_core_model::Path::pointer).collect(),
-            first_seen_at: change.since.into(),
-        });
+    let known_drift = report.known_drift.iter().map(|change| wire::KnownDrift {
+        stack: change.stack.clone(),
+        logical_id: change.label.to_string(),
+        resource_type: change.type_name.to_string(),
+        status: String::from(if change.is_gone { "gone" } else { "changed" }),
+        paths: change.paths.iter().map(formwork_core_model::Path::pointer).collect(),
+        first_seen_at: change.since.into(),
+    });
+    wire::PlanRefresh {
+        mode: report.mode.name().to_owned(),
+        unread: report.unread,
+        oldest_read_at: report.last_read.map(|(oldest, _)| oldest.into()),
+        newest_read_at: report.last_read.map(|(_, newest)| newest.into()),
+        last_read_unknown: report.last_read_unknown,
+        known_drift: known_drift.collect(),
     }
-    view
 }
 
 fn stack_user(entry: &control::StackUser) -> wire::StackUser {
-    let mut view = wire::StackUser::default();
-    if let Some(user) = &entry.user {
-        view.stack = Some(user.name.clone());
-        view.source_file.clone_from(&user.source_file);
+    wire::StackUser {
+        stack: entry.user.as_ref().map(|user| user.name.clone()),
+        source_file: entry.user.as_ref().and_then(|user| user.source_file.clone()),
+        upstream: entry.upstream.clone(),
+        effect: entry.effect.as_str().to_owned(),
+        values: entry.values.iter().cloned().collect(),
     }
-    view.upstream.clone_from(&entry.upstream);
-    entry.effect.as_str().clone_into(&mut view.effect);
-    view.values = entry.values.iter().cloned().collect();
-    view
 }
 
 fn rule_checks(checks: control::RuleChecks) -> wire::RuleChecks {
@@ -171,18 +168,17 @@ fn part(part: &PartStacks) -> wire::PlanPart {
 
 /// Converts a forma that a plan leaves out.
 pub(crate) fn waiting(waiting: &Waiting) -> wire::WaitingForma {
-    let mut view = wire::WaitingForma::default();
-    view.source.clone_from(&waiting.source);
-    view.stacks.clone_from(&waiting.stacks);
-    view.chart = waiting.chart.as_ref().map(|chart| chart.label.clone());
-    for awaited in &waiting.waits_for {
-        view.waits_for.push(wire::AwaitedOutput {
-            stack: awaited.stack.clone(),
-            output: awaited.output.clone(),
-            resource: awaited.resource.clone(),
-        });
+    let waits_for = waiting.waits_for.iter().map(|awaited| wire::AwaitedOutput {
+        stack: awaited.stack.clone(),
+        output: awaited.output.clone(),
+        resource: awaited.resource.clone(),
+    });
+    wire::WaitingForma {
+        source: waiting.source.clone(),
+        stacks: waiting.stacks.clone(),
+        chart: waiting.chart.as_ref().map(|chart| chart.label.clone()),
+        waits_for: waits_for.collect(),
     }
-    view
 }
 
 /// The hooks that a plan runs, followed by those that would run if it failed.
@@ -244,35 +240,33 @@ pub(crate) fn merge(object: &mut Json, more: &impl Serialize) {
 /// Converts a change's targets, changed properties, warnings and inner changes.
 fn change_details(change: &control::PlanChange) -> wire::ChangeDetails {
     let details = &change.details;
-    let mut view = wire::ChangeDetails::default();
-    view.target = details.target.as_ref().map(ToString::to_string);
-    view.new_target = details.new_target.as_ref().map(ToString::to_string);
-    view.has_other_targets = details.has_other_targets;
-    view.properties = details.properties.as_ref().map(|all| all.iter().map(property).collect());
-    view.settings = details.settings.iter().map(property).collect();
-    view.outputs = details.outputs.iter().map(ToString::to_string).collect();
-    view.defaults = details.defaults.iter().map(property).collect();
-    view.overwrites_drift = details.overwrites_drift;
-    view.conditional = details.is_conditional;
-    view.depends_on.clone_from(&details.depends_on);
-    view.also_deletes.clone_from(&details.also_deletes);
-    view.also_deletes_more = details.also_deletes_more;
-    view.keeps_object = details.keeps_object;
-    view.moved_from =
-        details.moved_from.iter().map(|(what, old)| ((*what).to_owned(), old.clone())).collect();
-    view.warnings.clone_from(&details.warnings);
-    for inner in &details.inner_changes {
-        view.inner_changes.push(wire::InnerChange {
-            address: inner.address.clone(),
-            action: formwork_core_model::as_text(&serde_json::json!(inner.action)),
-            moved_from: inner.moved_from.clone(),
-            properties: inner.properties.iter().map(property).collect(),
-            id: inner.id.clone(),
-            destroys: inner.destroys(),
-            place: inner.place.as_ref().map(Into::into),
-        });
+    let inner_changes = details.inner_changes.iter().map(|inner| wire::InnerChange {
+        address: inner.address.clone(),
+        action: formwork_core_model::as_text(&serde_json::json!(inner.action)),
+        moved_from: inner.moved_from.clone(),
+        properties: inner.properties.iter().map(property).collect(),
+        id: inner.id.clone(),
+        destroys: inner.destroys(),
+        place: inner.place.as_ref().map(Into::into),
+    });
+    wire::ChangeDetails {
+        target: details.target.as_ref().map(ToString::to_string),
+        new_target: details.new_target.as_ref().map(ToString::to_string),
+        has_other_targets: details.has_other_targets,
+        properties: details.properties.as_ref().map(|all| all.iter().map(property).collect()),
+        settings: details.settings.iter().map(property).collect(),
+        outputs: details.outputs.iter().map(ToString::to_string).collect(),
+        defaults: details.defaults.iter().map(property).collect(),
+        overwrites_drift: details.overwrites_drift,
+        conditional: details.is_conditional,
+        depends_on: details.depends_on.clone(),
+        also_deletes: details.also_deletes.clone(),
+        also_deletes_more: details.also_deletes_more,
+        keeps_object: details.keeps_object,
+        moved_from: details.moved_from.iter().map(|(what, old)| ((*what).to_owned(), old.clone())).collect(),
+        warnings: details.warnings.clone(),
+        inner_changes: inner_changes.collect(),
     }
-    view
 }
 
 /// Converts the action that a change is displayed as, and whether it destroys anything.

@@ -12,10 +12,12 @@ use std::sync::Arc;
 
 pub(crate) async fn rotate(session: &Session, arguments: &Rotate) -> Result<Exit, CommandError> {
     let Rotate { approval, scope, .. } = arguments;
-    let mut body = formwork_api::Rotation::default();
-    body.project_id.clone_from(&scope.project_id);
-    body.generator.clone_from(&arguments.generator);
-    body.force = arguments.force;
+    let body = formwork_api::Rotation {
+        project_id: scope.project_id.clone(),
+        generator: arguments.generator.clone(),
+        force: arguments.force,
+        ..Default::default()
+    };
     let mut work = PlanWorkflow::for_state_edit("rotate", StateEdit::Rotate(body), approval, scope)?;
     // Repeating this command would draw yet another value.
     work.again = Some(format!("{} apply", hint::program()));

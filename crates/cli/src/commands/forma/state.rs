@@ -71,18 +71,22 @@ pub(crate) async fn state(session: &Session, command: &State) -> Result<Exit, Co
             print_output(&scope.output, &response, || json::print_text(&format_entry(&entry)))?;
         }
         State::Mv { source, destination, approval, .. } => {
-            let mut body = StateMove::default();
-            body.source = source.clone();
-            body.destination = destination.clone();
-            body.project_id.clone_from(&scope.project_id);
-            body.may_name_call = may_name_call(destination);
+            let body = StateMove {
+                source: source.clone(),
+                destination: destination.clone(),
+                project_id: scope.project_id.clone(),
+                may_name_call: may_name_call(destination),
+                ..Default::default()
+            };
             let question = "Move this resource in the state?";
             return edit_state(session, StateEdit::Move(body), "state mv", question, approval, scope).await;
         }
         State::Rm { resources, approval, .. } => {
-            let mut body = StateCommand::default();
-            body.resources.clone_from(resources);
-            body.project_id.clone_from(&scope.project_id);
+            let body = StateCommand {
+                resources: resources.clone(),
+                project_id: scope.project_id.clone(),
+                ..Default::default()
+            };
             let question = "Remove these resources from the state?";
             return edit_state(session, StateEdit::Remove(body), "state rm", question, approval, scope).await;
         }

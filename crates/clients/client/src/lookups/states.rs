@@ -33,9 +33,11 @@ impl Lookups {
     /// The roots that have, or may have, a state.
     pub(crate) fn imported_roots(&self, question: &StateQuestion) -> Result<Vec<ImportedRoot>, ClientError> {
         let AnswerSource::Server(server) = &self.source else { return Ok(Vec::new()) };
-        let mut request = LookupRequest::default();
-        StateQuestion::KIND.clone_into(&mut request.kind);
-        request.arguments = Some(serde_json::json!(question));
+        let request = LookupRequest {
+            kind: StateQuestion::KIND.to_owned(),
+            arguments: Some(serde_json::json!(question)),
+            ..Default::default()
+        };
         let roots = server.ask(&request, server.options.as_applied)?.roots;
         let unexpected = |_| TransportError::Unexpected { status: 200, source: None };
         Ok(serde_json::from_value(roots.into()).map_err(unexpected)?)

@@ -285,11 +285,12 @@ fn question(call: &SourceCall<'_>, type_name: &str) -> LookupRequest {
         }
         None => call.expansion_context.target.into(),
     };
-    let mut question = LookupRequest::default();
-    LookupKind::Data.as_str().clone_into(&mut question.kind);
-    type_name.clone_into(&mut question.name);
-    question.target = Some(target);
-    question
+    LookupRequest {
+        kind: LookupKind::Data.as_str().to_owned(),
+        name: type_name.to_owned(),
+        target: Some(target),
+        ..Default::default()
+    }
 }
 
 #[cfg(test)]

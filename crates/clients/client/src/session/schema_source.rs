@@ -39,10 +39,12 @@ impl SchemaSource for InstalledSchemas {
         if !root.join(pkl_project::PROJECT_FILE).is_file() {
             return Ok(None);
         }
-        let mut schema = PluginSchema::default();
-        schema.version.clone_from(&plugin.version);
-        schema.namespace.clone_from(&plugin.namespace);
-        schema.target_configs = plugin.target_configs().iter().map(|config| json!(config)).collect();
+        let mut schema = PluginSchema {
+            version: plugin.version.clone(),
+            namespace: plugin.namespace.clone(),
+            target_configs: plugin.target_configs().iter().map(|config| json!(config)).collect(),
+            ..Default::default()
+        };
         let index = PluginIndex::read(&directory).map_err(|error| io::Error::other(error.to_string()))?;
         // A client that sends the current digest has the files already.
         if index.as_ref().is_none_or(|index| Some(index.digest.as_str()) != digest) {

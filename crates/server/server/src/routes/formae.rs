@@ -218,13 +218,13 @@ async fn planned_outputs(
         return Err(misuse());
     }
     let planned = app.control.formae.plan_outputs(principal, &request).await?;
-    let mut view = wire::PlannedOutputs::default();
-    view.outputs = planned.outputs;
-    for (stack, labels) in planned.changed_resources {
-        view.changed_resources.insert(stack, labels.into_iter().collect());
-    }
-    view.unknown_inputs = planned.unknown_inputs;
-    view.changed_targets.extend(planned.changed_targets);
+    let changed = planned.changed_resources.into_iter();
+    let view = wire::PlannedOutputs {
+        outputs: planned.outputs,
+        changed_resources: changed.map(|(stack, labels)| (stack, labels.into_iter().collect())).collect(),
+        unknown_inputs: planned.unknown_inputs,
+        changed_targets: planned.changed_targets.into_iter().collect(),
+    };
     json(StatusCode::OK, &wire::PlannedOutputsAnswer { planned_outputs: Some(view) })
 }
 
@@ -357,22 +357,21 @@ async fn discover(Admitted { app, principal, query }: Admitted, request: Request
 
 fn scanned_target(coverage: control::TargetCoverage) -> wire::ScannedTarget {
     let names = |types: &[TypeName]| -> Vec<String> { types.iter().map(ToString::to_string).collect() };
-    let mut view = wire::ScannedTarget::default();
-    view.target = coverage.target;
-    view.scanned = names(&coverage.types.listed);
-    view.unlistable = names(&coverage.types.unlistable);
-    view.excluded = names(&coverage.excluded);
-    view.on_request = names(&coverage.types.on_request);
-    view.hidden = coverage.hidden.into_iter().map(|(name, setting)| (name.to_string(), setting)).collect();
-    view.defaults = coverage.defaults as u64;
-    for unsupported in coverage.unsupported {
-        view.unsupported.push(wire::UnsupportedObjects {
-            kind: unsupported.kind,
-            count: unsupported.count,
-            names: unsupported.names,
-        });
+    let unsupported = coverage.unsupported.into_iter().map(|unsupported| wire::UnsupportedObjects {
+        kind: unsupported.kind,
+        count: unsupported.count,
+        names: unsupported.names,
+    });
+    wire::ScannedTarget {
+        target: coverage.target,
+        scanned: names(&coverage.types.listed),
+        unlistable: names(&coverage.types.unlistable),
+        excluded: names(&coverage.excluded),
+        on_request: names(&coverage.types.on_request),
+        hidden: coverage.hidden.into_iter().map(|(name, setting)| (name.to_string(), setting)).collect(),
+        defaults: coverage.defaults as u64,
+        unsupported: unsupported.collect(),
     }
-    view
 }
 
 /// The choice that a query parameter names; the default if it is not given.

@@ -80,16 +80,20 @@ async fn blame(Admitted { app, principal, query }: Admitted) -> RouteResult {
         live: query.flag(LIVE.name, false)?,
     };
     let found = app.control.history.blame(&principal, &asked).await?;
-    let mut answer = wire::Blame::default();
-    answer.address = found.resource.address;
-    answer.live = found.is_live;
-    answer.synced_at = found.synced_at.map(Into::into);
-    answer.drift = found.drift.map(super::drift::resource);
+    let mut answer = wire::Blame {
+        address: found.resource.address,
+        live: found.is_live,
+        synced_at: found.synced_at.map(Into::into),
+        drift: found.drift.map(super::drift::resource),
+        ..Default::default()
+    };
     for property in found.properties {
-        let mut view = wire::BlamedProperty::default();
-        view.path = property.path.to_string();
-        view.value = property.value;
-        view.pointer = property.path.pointer();
+        let mut view = wire::BlamedProperty {
+            path: property.path.to_string(),
+            value: property.value,
+            pointer: property.path.pointer(),
+            ..Default::default()
+        };
         if let Some(source) = property.source {
             view.operation_id = Some(source.operation.to_string());
             view.before = source.before;
@@ -99,8 +103,7 @@ async fn blame(Admitted { app, principal, query }: Admitted) -> RouteResult {
         answer.properties.push(view);
     }
     for (address, source) in found.objects {
-        let mut view = wire::BlamedObject::default();
-        view.address = address;
+        let mut view = wire::BlamedObject { address, ..Default::default() };
         if let Some(source) = source {
             view.operation_id = Some(source.operation.to_string());
             (view.file, view.line) = source.line.unzip();
@@ -170,23 +173,23 @@ pub(super) fn rotation(body: wire::Rotation, query: &Query) -> Result<control::R
 /// Converts the record of where an operation came from: its person, commit, review and so on.
 pub(super) fn provenance(about: control::Provenance) -> wire::Provenance {
     let control::ClientReport { host, commit, dirty, file, message, mcp_client, .. } = about.report;
-    let mut view = wire::Provenance::default();
-    view.host = host;
-    view.commit = commit;
-    view.dirty = dirty;
-    view.file = file;
-    view.message = message;
-    view.person = about.person;
-    view.variables = about.variables;
-    view.changes = counts(about.changes);
-    view.object_changes = counts(about.object_changes);
-    view.review_id = about.review_id;
-    view.approved_by = about.approved_by;
-    view.mcp_client = mcp_client;
-    view.emergency = about.emergency;
-    view.rotates = about.rotates;
-    view.rollback_to = about.rollback_to.map(|id| id.to_string());
-    view
+    wire::Provenance {
+        host,
+        commit,
+        dirty,
+        file,
+        message,
+        person: about.person,
+        variables: about.variables,
+        changes: counts(about.changes),
+        object_changes: counts(about.object_changes),
+        review_id: about.review_id,
+        approved_by: about.approved_by,
+        mcp_client,
+        emergency: about.emergency,
+        rotates: about.rotates,
+        rollback_to: about.rollback_to.map(|id| id.to_string()),
+    }
 }
 
 pub(super) fn counts(counts: BTreeMap<String, usize>) -> BTreeMap<String, u64> {

@@ -33,9 +33,8 @@ async fn look_up(Admitted { app, principal, .. }: Admitted, request: Request) ->
         let project = body.project_id.map(ProjectId::from);
         let lookups = &app.control.lookups;
         let roots = lookups.imported_roots(&principal, project.as_ref(), &question, body.recorded).await?;
-        let mut answer = wire::LookupAnswer::default();
-        answer.roots = roots.iter().map(|root| serde_json::json!(root)).collect();
-        return json(StatusCode::OK, &answer);
+        let roots = roots.iter().map(|root| serde_json::json!(root)).collect();
+        return json(StatusCode::OK, &wire::LookupAnswer { roots, ..Default::default() });
     }
     let kind = LookupKind::parse(&body.kind)
         .ok_or_else(|| ApiFailure::validation("`kind` must be one of `data`, `stack`, `formation`"))?;

@@ -116,24 +116,24 @@ fn name(stack: control::VisibleStack) -> wire::StackName {
 }
 
 fn stack(stack: control::StackSummary) -> wire::StackOverview {
-    let mut view = wire::StackOverview::default();
-    view.name = stack.name;
-    view.description = stack.description;
-    view.environment = stack.environment;
-    view.types = stack.types.iter().map(ToString::to_string).collect();
-    view.formation_id = stack.formation.map(|id| id.to_string());
-    view.resources = stack.resources as u64;
-    view.drifted = stack.drifted.map(|count| count as u64);
-    view.behind = stack.behind.iter().map(drift::changed_upstream).collect();
-    view.expires_at = stack.expires_at.map(Into::into);
-    view.requires_approval = stack.requires_approval;
-    view.last_operation = stack.last_operation.map(|last| wire::LastOperation {
-        id: last.id.to_string(),
-        started_at: last.started_at.into(),
-        command: last.command.to_owned(),
-        state: last.state.as_str().to_owned(),
-    });
-    view
+    wire::StackOverview {
+        name: stack.name,
+        description: stack.description,
+        environment: stack.environment,
+        types: stack.types.iter().map(ToString::to_string).collect(),
+        formation_id: stack.formation.map(|id| id.to_string()),
+        resources: stack.resources as u64,
+        drifted: stack.drifted.map(|count| count as u64),
+        behind: stack.behind.iter().map(drift::changed_upstream).collect(),
+        expires_at: stack.expires_at.map(Into::into),
+        requires_approval: stack.requires_approval,
+        last_operation: stack.last_operation.map(|last| wire::LastOperation {
+            id: last.id.to_string(),
+            started_at: last.started_at.into(),
+            command: last.command.to_owned(),
+            state: last.state.as_str().to_owned(),
+        }),
+    }
 }
 
 /// Searches the resources in the state, each with the drift that the last sync found.

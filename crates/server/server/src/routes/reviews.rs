@@ -277,14 +277,13 @@ async fn apply(Admitted { app, principal, query }: Admitted, Id(id): Id, request
 /// Lists the stacks that require approval.
 async fn required(Admitted { app, principal, query }: Admitted) -> RouteResult {
     let project = query.project();
-    let view = |(stack, requirement): (String, Requirement)| {
-        let mut view = wire::ApprovalRequirement::default();
-        view.stack = stack;
-        view.allow_self = requirement.allow_self;
-        view.allow_own_updates = Some(requirement.allows_own_updates());
-        view.approvers = Some(requirement.approvers());
-        view.covers = Some(requirement.covers.unwrap_or(Coverage::Place).as_str().to_owned());
-        view
+    let view = |(stack, requirement): (String, Requirement)| wire::ApprovalRequirement {
+        stack,
+        allow_self: requirement.allow_self,
+        allow_own_updates: Some(requirement.allows_own_updates()),
+        approvers: Some(requirement.approvers()),
+        covers: Some(requirement.covers.unwrap_or(Coverage::Place).as_str().to_owned()),
+        ..Default::default()
     };
     let found = app.control.reviews.requirements(&principal, project.as_ref()).await?;
     let mut views: Vec<wire::ApprovalRequirement> = found.into_iter().map(view).collect();

@@ -87,14 +87,15 @@ async fn test(Admitted { app, principal, .. }: Admitted, request: Request) -> Ro
 }
 
 fn view(name: String, rule: StoredRule) -> wire::Rule {
-    let mut view = wire::Rule::default();
-    view.name = name;
-    view.description = rule.description;
-    view.source = rule.source;
-    view.stored_by = rule.stored_by;
-    view.stored_at = rule.stored_at.into();
-    view.level = String::from(if rule.rejects { "reject" } else { "warn" });
-    view
+    wire::Rule {
+        name,
+        description: rule.description,
+        source: rule.source,
+        stored_by: rule.stored_by,
+        stored_at: rule.stored_at.into(),
+        level: String::from(if rule.rejects { "reject" } else { "warn" }),
+        ..Default::default()
+    }
 }
 
 /// A diagnostic's message, followed by its hint.

@@ -101,25 +101,24 @@ async fn list(Admitted { app, principal, query }: Admitted) -> RouteResult {
 }
 
 pub(super) fn entry(entry: control::StateEntry) -> wire::StateEntry {
-    let mut view = wire::StateEntry::default();
-    view.address = entry.address;
-    view.stack = entry.stack;
-    view.label = entry.label;
-    view.target = entry.target;
-    view.type_name = entry.type_name.to_string();
-    view.id = entry.native_id.map(|id| id.to_string());
-    view.status = as_text(&serde_json::json!(entry.status));
-    view.deletion_policy = as_text(&serde_json::json!(entry.deletion_policy));
-    view.properties = entry.properties;
-    view.attributes = entry.attributes;
-    for object in entry.objects {
-        view.objects.push(wire::StateObject {
-            type_name: object.type_name().to_string(),
-            address: object.address,
-            id: object.native_id.map(|id| id.to_string()),
-        });
+    let objects = entry.objects.into_iter().map(|object| wire::StateObject {
+        type_name: object.type_name().to_string(),
+        address: object.address,
+        id: object.native_id.map(|id| id.to_string()),
+    });
+    wire::StateEntry {
+        address: entry.address,
+        stack: entry.stack,
+        label: entry.label,
+        target: entry.target,
+        type_name: entry.type_name.to_string(),
+        id: entry.native_id.map(|id| id.to_string()),
+        status: as_text(&serde_json::json!(entry.status)),
+        deletion_policy: as_text(&serde_json::json!(entry.deletion_policy)),
+        properties: entry.properties,
+        attributes: entry.attributes,
+        objects: objects.collect(),
     }
-    view
 }
 
 /// Removes resources from the state, and leaves their objects alone.

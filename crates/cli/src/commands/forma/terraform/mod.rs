@@ -205,11 +205,13 @@ impl Import<'_> {
         let arguments = self.arguments;
         let state = &self.input.state;
         let chosen = targets::choose(self.session, arguments, &self.input, &self.providers, None).await?;
-        let mut body = TerraformExtract::default();
-        body.stack = arguments.stack.clone();
-        body.targets = chosen.new;
-        body.project_id.clone_from(&arguments.project_id);
-        body.outputs = state.outputs.clone().into_iter().collect();
+        let mut body = TerraformExtract {
+            stack: arguments.stack.clone(),
+            targets: chosen.new,
+            project_id: arguments.project_id.clone(),
+            outputs: state.outputs.clone().into_iter().collect(),
+            ..Default::default()
+        };
         let instances = state.instances.iter().zip(state.dependencies()).zip(&self.providers.types);
         // Each instance is sent with its members that other instances declare, and with its words that are no secret.
         let additions = self
@@ -218,13 +220,14 @@ impl Import<'_> {
             .into_iter()
             .zip(public_words::by_instance(arguments, &self.input));
         for (((instance, dependencies), type_name), (delegated, public)) in instances.zip(additions) {
-            let mut resource = TerraformResource::default();
-            resource.label.clone_from(&instance.address);
-            resource.type_name.clone_from(type_name);
-            resource.target.clone_from(&chosen.labels[&instance.provider]);
-            resource.group = Some(instance.module.clone()).filter(|module| !module.is_empty());
-            resource.dependencies = dependencies;
-            resource.instance = instance.json.expose().clone();
+            let mut resource = TerraformResource {
+                label: instance.address.clone(),
+                type_name: type_name.clone(),
+                target: chosen.labels[&instance.provider].clone(),
+                group: Some(instance.module.clone()).filter(|module| !module.is_empty()),
+                dependencies,
+                instance: instance.json.expose().clone(),
+            };
             if !delegated.is_empty() {
                 resource.instance[DELEGATED_KEY] = delegated.into();
             }

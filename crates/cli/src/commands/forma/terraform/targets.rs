@@ -119,10 +119,8 @@ pub(super) async fn choose(
             ));
             chosen.advice = Some(format!("hint: to configure a provider, pass {how}"));
         }
-        let mut target = TerraformTarget::default();
-        target.label.clone_from(&label);
-        target.namespace.clone_from(namespace);
-        target.config = settings.into();
+        let target =
+            TerraformTarget { label: label.clone(), namespace: namespace.clone(), config: settings.into() };
         chosen.new.push(target);
         chosen.labels.insert(config.clone(), label);
     }

@@ -47,8 +47,10 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
 
 /// Lists the ways to sign in: by password, and through each identity provider.
 async fn options(State(app): State<App>) -> RouteResult {
-    let mut options = wire::ConsoleOptions::default();
-    options.password = app.control.sign_in.accepts_passwords() && app.control.users.has_users().await?;
+    let mut options = wire::ConsoleOptions {
+        password: app.control.sign_in.accepts_passwords() && app.control.users.has_users().await?,
+        ..Default::default()
+    };
     if let Some(site) = site::public(&app.options) {
         for name in app.control.sign_in.provider_names().await? {
             options.providers.push(wire::ConsoleProvider { url: start_url(site, &name, CONSOLE), name });
@@ -69,12 +71,10 @@ async fn link(
         // A proxy may have changed `Host`, so it is only checked.
         None => site::public_url(&app.options, &headers).map(|_| None)?,
     };
-    let mut link = wire::ConsoleLink::default();
-    link.code = app.control.sign_in.create_link(&principal, &source).await?.into_exposed();
+    let code = app.control.sign_in.create_link(&principal, &source).await?.into_exposed();
     // A browser does not send the fragment, so the code is in no proxy's log.
-    link.url = server.map(|server| format!("{server}{CONSOLE}#code={}", link.code));
-    link.expires_in = LINK_SECONDS;
-    json(StatusCode::CREATED, &link)
+    let url = server.map(|server| format!("{server}{CONSOLE}#code={code}"));
+    json(StatusCode::CREATED, &wire::ConsoleLink { code, url, expires_in: LINK_SECONDS })
 }
 
 /// Signs a browser in with a password or a link's code, and sets the login cookie.
