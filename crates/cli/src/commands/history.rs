@@ -14,7 +14,6 @@ use crate::ui::{command as shown, history as ui, json, notice, plan};
 use formwork_api::view::{FormaResult, decode};
 use formwork_api::{Client, Provenance};
 use formwork_core_model::ErrorCode;
-use serde_json::Value;
 use std::path::PathBuf;
 
 /// Makes the session send provenance with its requests, if the command starts an operation or saves a plan.

@@ -153,7 +153,10 @@ async fn lists_count_the_rows_outside_their_page_without_reading_them() {
             let stacks: Vec<&str> = page.items.iter().map(|(entry, _)| entry.stack.as_str()).collect();
             assert_eq!((stacks, page.total), (vec!["shared", "team0-"], 5 + size));
             let stacks = control.inventory.stacks(admin, &InventoryQuery::default()).await.unwrap();
-            assert_eq!(stacks.iter().map(|stack| stack.resources).collect::<Vec<_>>(), [1, 1, 1, 1, 1, size]);
+            assert_eq!(
+                stacks.iter().map(|stack| stack.resources).collect::<Vec<_>>(),
+                [1, 1, 1, 1, 1, size as u64]
+            );
         };
         costs.push(estate.cost(Box::pin(lists)).await);
     }
