@@ -1,6 +1,7 @@
 //! The error of a call to the bridge. Every text in a [`Failure`] is redacted already.
 
 use crate::installed::InstalledError;
+use formwork_core_model::wording::first_few;
 use formwork_model::{ErrorCode, Json, OperationErrorCode};
 use formwork_plugin::{PluginError, PropertyProblem};
 
@@ -54,10 +55,11 @@ impl From<Failure> for PluginError {
 
 /// Joins problems into one message, each with its path. Beyond [`MAX_SHOWN`] they are only counted.
 fn listed(problems: &[PropertyProblem]) -> String {
-    let shown = problems.iter().take(MAX_SHOWN).map(|PropertyProblem { path, message }| {
-        if path.is_root() { message.clone() } else { format!("`{path}`: {message}") }
-    });
-    let more =
-        problems.len().checked_sub(MAX_SHOWN).filter(|more| *more > 0).map(|more| format!("and {more} more"));
-    shown.chain(more).collect::<Vec<_>>().join("; ")
+    let shown =
+        problems.iter().map(
+            |PropertyProblem { path, message }| {
+                if path.is_root() { message.clone() } else { format!("`{path}`: {message}") }
+            },
+        );
+    first_few(shown, MAX_SHOWN).join("; ")
 }

@@ -65,6 +65,7 @@ pub mod target;
 pub mod target_config;
 mod type_rules;
 mod unknown_type;
+pub mod wording;
 
 pub use attachments::{Overwrites, PlanAttachments};
 pub use co_owned::CoOwned;

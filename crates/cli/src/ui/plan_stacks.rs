@@ -5,6 +5,7 @@ use super::style::Styles;
 use super::text::columns;
 use formwork_api::view::{Change, Plan};
 use formwork_api::{SettingChange, WaitingForma};
+use formwork_core_model::wording::first_few;
 use formwork_diagnostics::clean;
 use owo_colors::OwoColorize as _;
 use std::collections::{BTreeSet, HashMap};
@@ -81,9 +82,8 @@ pub(crate) fn waits_for(waiting: &WaitingForma) -> String {
             (None, None) => wanted.stack.clone(),
         });
     }
-    if waiting.chart.is_some() && awaited.len() > MAX_AWAITED {
-        let more = awaited.split_off(MAX_AWAITED).len();
-        awaited.push(format!("and {more} more"));
+    if waiting.chart.is_some() {
+        awaited = first_few(awaited, MAX_AWAITED);
     }
     clean(&format!("waits for {}", awaited.join(", ")))
 }

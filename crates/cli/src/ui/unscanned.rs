@@ -3,6 +3,7 @@
 use super::{say, text};
 use crate::ui::text::counted;
 use formwork_api::ScannedTarget;
+use formwork_core_model::wording::name_few;
 
 /// The most types that a note names. More are only counted.
 const MAX_NAMED: usize = 4;
@@ -44,12 +45,8 @@ fn gaps(target: &ScannedTarget) -> Option<String> {
             gaps.push(format!("{reason} {}", types.join(", ")));
         }
     }
-    match target.on_request.split_at(target.on_request.len().min(MAX_NAMED)) {
-        ([], _) => {}
-        (named, []) => gaps.push(format!("pass `--type` to scan {}", named.join(", "))),
-        (named, rest) => {
-            gaps.push(format!("pass `--type` to scan {} and {} more", named.join(", "), rest.len()));
-        }
+    if !target.on_request.is_empty() {
+        gaps.push(format!("pass `--type` to scan {}", name_few(&target.on_request, MAX_NAMED)));
     }
     if gaps.is_empty() {
         return None;

@@ -6,6 +6,7 @@ use formwork_access::stacks::{APPLY, APPROVE, PLAN, stack_request};
 use formwork_access::{authorise, projects};
 use formwork_commands::records::stacks::settings::SettingChange;
 use formwork_commands::start::PlannedForma;
+use formwork_core_model::wording::name_few;
 use formwork_core_model::{ErrorCode, Json, OperationKind, PLAN_FORMAT, Plan, ProjectId};
 use formwork_deploy::approval::{Coverage, RefusedChange, Requirement, Requirements, ReviewRecord, may_name};
 use formwork_identity::Principal;
@@ -100,10 +101,7 @@ fn effect_of(from: Requirement, to: Option<Requirement>) -> String {
 
 /// The first few of some names, and the number of the others.
 fn few_names<'a>(names: impl ExactSizeIterator<Item = &'a String>) -> String {
-    let others = names.len().saturating_sub(MAX_NAMED);
-    let named: Vec<String> = names.take(MAX_NAMED).map(|name| format!("`{name}`")).collect();
-    let more = if others == 0 { String::new() } else { format!(" and {others} more") };
-    named.join(", ") + &more
+    name_few(names.map(|name| format!("`{name}`")), MAX_NAMED)
 }
 
 /// The warning about targets that a guarded stack shares with these unguarded ones, if there are any.

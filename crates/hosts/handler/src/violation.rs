@@ -1,5 +1,6 @@
 //! Turns JSON Schema validation errors into diagnostics that are worded like those of built-in types.
 
+use formwork_core_model::wording::first_few;
 use formwork_core_model::{ErrorCode, Path, Segment, as_text};
 use jsonschema::error::{TypeKind, ValidationErrorKind};
 use jsonschema::paths::{Location, LocationSegment};
@@ -102,12 +103,7 @@ fn with_article(kind: JsonType) -> &'static str {
 /// Joins the messages of the first few violations into one line, and counts the rest.
 pub(crate) fn in_one_line(violations: &[Violation]) -> String {
     const MOST: usize = 5;
-    let shown = violations.iter().take(MOST).map(|violation| violation.message.as_str());
-    let shown = shown.collect::<Vec<_>>().join("; ");
-    match violations.len().saturating_sub(MOST) {
-        0 => shown,
-        more => format!("{shown}; and {more} more"),
-    }
+    first_few(violations.iter().map(|violation| violation.message.as_str()), MOST).join("; ")
 }
 
 #[cfg(test)]

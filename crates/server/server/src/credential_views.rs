@@ -5,6 +5,7 @@ use axum::http::{HeaderName, HeaderValue};
 use axum::response::Response;
 use formwork_api as wire;
 use formwork_control::{self as control, Principal, Proof, Standing, UserKind};
+use formwork_core_model::wording::name_few;
 
 /// The most ids that a warning lists. It is a header, and proxies limit their size.
 const MAX_NAMED: usize = 20;
@@ -109,10 +110,9 @@ fn warn(mut response: Response, fact: &str, ids: &[String], advice: &str) -> Res
     if ids.is_empty() {
         return response;
     }
-    let (named, others) = ids.split_at(ids.len().min(MAX_NAMED));
-    let more = if others.is_empty() { String::new() } else { format!(" and {} more", others.len()) };
+    let named = name_few(ids, MAX_NAMED);
     // Ids are letters and digits, so this is always a header value.
-    if let Ok(value) = HeaderValue::try_from(format!("{fact}: {}{more}. {advice}", named.join(", "))) {
+    if let Ok(value) = HeaderValue::try_from(format!("{fact}: {named}. {advice}")) {
         response.headers_mut().insert(HeaderName::from_static(wire::WARNING), value);
     }
     response

@@ -9,6 +9,7 @@ use crate::object::{
     Identity, Readiness, Secrets, declarable, deletion_status, dropped_fields, is_awaited, is_stuck,
     is_terminating, items, may_have_stuck_pod, pod_trouble, properties, readiness, text, timeout,
 };
+use formwork_core_model::wording::backticked;
 use formwork_core_model::{Json, NativeId, OperationErrorCode, Secret};
 use formwork_plugin::{Operation, ProgressResult};
 use kube::core::params::ListParams;
@@ -229,10 +230,9 @@ pub(super) fn dropped_note(identity: &Identity, declared: &Json, answer: &Json) 
     if identity.namespace.is_empty() {
         declared["metadata"].as_object_mut()?.shift_remove("namespace");
     }
-    let fields: Vec<String> =
-        dropped_fields(&declared, answer).iter().map(|path| format!("`{path}`")).collect();
+    let fields = backticked(dropped_fields(&declared, answer));
     let reason = "a feature gate may be off, or admission removes it";
-    (!fields.is_empty()).then(|| format!("the server drops {}: {reason}", fields.join(", ")))
+    (!fields.is_empty()).then(|| format!("the server drops {fields}: {reason}"))
 }
 
 /// Describes the problem of one of a workload's pods. The workload's own status only counts them.

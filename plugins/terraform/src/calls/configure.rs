@@ -19,6 +19,7 @@ use crate::wire::messages::{
     ConfigureRequest, DiagnosticsResponse, Empty, Encoded, ValidateProviderRequest, ValidateProviderResponse,
 };
 use formwork_core_model::setting_names::mentions_credential;
+use formwork_core_model::wording::backticked;
 use formwork_model::{Json, Path, Secret};
 use sha2::{Digest, Sha256};
 use std::ffi::OsString;
@@ -243,8 +244,7 @@ fn missed_variables(provider: &str, withheld: &[String], reason: &str) -> String
         let own = provider.to_ascii_uppercase().replace('-', "_");
         missed.extend(withheld.iter().filter(|name| name.contains(&own) || mentions_credential(name)));
     }
-    let names: Vec<String> = missed.iter().take(MAX_NAMED).map(|name| format!("`{name}`")).collect();
-    printable(&names.join(", "))
+    printable(&backticked(missed.iter().take(MAX_NAMED)))
 }
 
 #[cfg(test)]

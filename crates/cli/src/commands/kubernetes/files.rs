@@ -2,6 +2,7 @@
 
 use crate::args::ManifestFiles;
 use crate::error::CommandError;
+use formwork_core_model::wording::first_few;
 use formwork_diagnostics::{clean, text};
 use formwork_plugin_kubernetes::kinds::MINORS;
 use formwork_plugin_kubernetes::manifests::{self, Manifest, Problem};
@@ -60,9 +61,5 @@ pub(super) fn read(input: &ManifestFiles) -> Result<Vec<Manifest>, CommandError>
 
 /// The error that lists problems in manifests.
 pub(super) fn rejected(problems: &[Problem]) -> CommandError {
-    let mut lines: Vec<String> = problems.iter().take(MAX_PROBLEMS).map(ToString::to_string).collect();
-    if problems.len() > MAX_PROBLEMS {
-        lines.push(format!("and {} more", problems.len() - MAX_PROBLEMS));
-    }
-    CommandError::Manifests(lines)
+    CommandError::Manifests(first_few(problems, MAX_PROBLEMS))
 }

@@ -1,6 +1,7 @@
 //! Advice on the deletes that wait for a failed create, since their objects may be in its way.
 
 use formwork_api::OperationEvent;
+use formwork_core_model::wording::first_few;
 use formwork_core_model::{EventAction, EventStatus};
 use formwork_rules::shell_word;
 
@@ -64,11 +65,7 @@ impl WaitingDeletes {
         let mut waiting: Vec<&Resource> = self.skipped.iter().filter(is_near).collect();
         waiting.sort_by_key(|old| (successor(old).is_none(), &old.label));
         let Some(first) = waiting.first() else { return Vec::new() };
-        let mut labels: Vec<String> =
-            waiting.iter().take(MAX_NAMED).map(|old| format!("`{}`", old.label)).collect();
-        if waiting.len() > MAX_NAMED {
-            labels.push(format!("and {} more", waiting.len() - MAX_NAMED));
-        }
+        let labels = first_few(waiting.iter().map(|old| format!("`{}`", old.label)), MAX_NAMED);
         let mut lines = vec![format!("  deletes that wait for the failed create: {}", labels.join(", "))];
         if let Some(new) = successor(first) {
             let sign = if self.is_template { ":" } else { " =" };

@@ -3,6 +3,7 @@
 use crate::named_state::{NamedServer, NamedState};
 use formwork_config::SharedDatabase;
 use formwork_core_model::Suggest;
+use formwork_core_model::wording::backticked;
 use std::path::PathBuf;
 
 /// The reason that a project's environment or state cannot be used. `path` is its `formwork.json`.
@@ -42,7 +43,7 @@ pub struct LocalFiles {
 }
 
 fn quoted_list(names: &[String]) -> String {
-    if names.is_empty() { "none".to_owned() } else { format!("`{}`", names.join("`, `")) }
+    if names.is_empty() { "none".to_owned() } else { backticked(names) }
 }
 
 impl LocalFiles {

@@ -8,6 +8,7 @@ use super::{FormaPlanInput, FormaPlanner};
 use crate::planning::common::keyed_resources;
 use crate::records::address::{Address, find, is_named};
 use formwork_core_model::group::is_root;
+use formwork_core_model::wording::first_few;
 use formwork_core_model::{
     Desired, Diagnostic, ErrorCode, Observation, Path, ResourceDesired, Row, RowId, Stored, is_target_stack,
 };
@@ -278,10 +279,7 @@ fn exclusion_warning(skips: &Skips) -> Diagnostic {
             labels.insert(label.to_string());
         }
     }
-    let mut listed: Vec<String> = labels.iter().take(MAX_LISTED).map(|label| format!("`{label}`")).collect();
-    if labels.len() > MAX_LISTED {
-        listed.push(format!("and {} more", labels.len() - MAX_LISTED));
-    }
+    let listed = first_few(labels.iter().map(|label| format!("`{label}`")), MAX_LISTED);
     partial_plan(format!("This plan leaves out {}{more}", listed.join(", ")), "--exclude")
 }
 

@@ -1,5 +1,6 @@
 //! The stacks outside a plan that use a value which it changes. Such a stack keeps the old value until it is applied.
 
+use formwork_core_model::wording::name_few;
 use formwork_core_model::{Diagnostic, ErrorCode, Path, StackId};
 use formwork_rules::shell_word;
 use std::collections::{BTreeMap, BTreeSet};
@@ -66,10 +67,10 @@ pub fn findings(users: &[StackUser], project: Option<&str>, is_of_formation: boo
         if group.iter().any(|entry| entry.user.is_none()) {
             names.push("a hidden stack".to_owned());
         }
-        let names = listed(&names);
+        let names = name_few(&names, MAX_NAMED);
         let values: BTreeSet<&String> = group.iter().flat_map(|entry| &entry.values).collect();
         let values: Vec<String> = values.iter().map(|value| format!("`{value}`")).collect();
-        let values = if values.is_empty() { "the outputs".to_owned() } else { listed(&values) };
+        let values = if values.is_empty() { "the outputs".to_owned() } else { name_few(&values, MAX_NAMED) };
         let uses = |verb: &str| format!("This plan {verb} {values} of `{upstream}`, used by {names}");
         let (message, hint) = match effect {
             ValueEffect::Deleted => (
@@ -101,14 +102,7 @@ fn apply_them(users: &BTreeSet<&UsingStack>, project: Option<&str>) -> String {
     if commands.is_empty() {
         return "apply each of those stacks".to_owned();
     }
-    format!("apply each of those stacks with its own variables ({})", listed(&commands))
-}
-
-fn listed(names: &[String]) -> String {
-    if names.len() <= MAX_NAMED {
-        return names.join(", ");
-    }
-    format!("{} and {} more", names[..MAX_NAMED].join(", "), names.len() - MAX_NAMED)
+    format!("apply each of those stacks with its own variables ({})", name_few(&commands, MAX_NAMED))
 }
 
 #[cfg(test)]

@@ -1,5 +1,6 @@
 //! Tells webhooks about operations, drift and reviews. Each is told only what its subscriber may see at that moment.
 
+use formwork_core_model::wording::name_few;
 use formwork_core_model::{InstanceKey, Json, Timestamp};
 use formwork_identity::{Authenticator, IdentityError, Principal};
 use formwork_platform::work::Event;
@@ -83,9 +84,7 @@ impl Audience<'_> {
 
 /// Names for a summary: `a, b and 3 more`.
 pub fn some_names(names: &[impl AsRef<str>]) -> String {
-    let (named, others) = names.split_at(names.len().min(MAX_NAMES));
-    let named = named.iter().map(AsRef::as_ref).collect::<Vec<_>>().join(", ");
-    if others.is_empty() { named } else { format!("{named} and {} more", others.len()) }
+    name_few(names.iter().map(AsRef::<str>::as_ref), MAX_NAMES)
 }
 
 /// A command and its plan for a summary: `apply of web (1 create, 2 delete)`.

@@ -8,6 +8,7 @@
 
 use super::evidence::provider_id;
 use super::{OwnerSearch, RowObject};
+use formwork_core_model::wording::first_few;
 use formwork_core_model::{
     Action, Entry, ErrorCode, Failure, Generation, IntentKind, JournalEntry, Json, NativeId, Object,
     Observation, Outcome, Path, Row, RowId, TargetName, TypeName,
@@ -323,10 +324,7 @@ fn equal_members(one: &Json, other: &Json) -> usize {
 /// The failure for damaged resources, each with its label and what happened to it.
 fn report(damaged: &[(&str, String)]) -> Failure {
     let named = &damaged[..damaged.len().min(MAX_NAMED)];
-    let mut facts: Vec<String> = named.iter().map(|(_, fact)| fact.clone()).collect();
-    if damaged.len() > MAX_NAMED {
-        facts.push(format!("and {} more", damaged.len() - MAX_NAMED));
-    }
+    let facts = first_few(damaged.iter().map(|(_, fact)| fact), MAX_NAMED);
     let flags: Vec<String> =
         named.iter().map(|(label, _)| format!("--force={}", shell_word(label))).collect();
     failure(format!(

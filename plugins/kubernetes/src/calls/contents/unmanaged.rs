@@ -11,6 +11,7 @@ use crate::connection::Session;
 use crate::failure::Failure;
 use crate::object::{Identity, items, text};
 use formwork_core_model::Json;
+use formwork_core_model::wording::name_few;
 use formwork_plugin::{Contents, ContentsRequest};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -183,9 +184,5 @@ fn is_generated(identity: &Identity, live: &Json) -> bool {
 
 /// Joins the first [`MAX_NAMED`] names, and counts the rest.
 pub(super) fn truncated_list(names: &[String]) -> String {
-    let shown = names[..names.len().min(MAX_NAMED)].join(", ");
-    match names.len().saturating_sub(MAX_NAMED) {
-        0 => shown,
-        more => format!("{shown} and {more} more"),
-    }
+    name_few(names, MAX_NAMED)
 }

@@ -16,6 +16,7 @@ use formwork_api::view::{Change, FormaResult, decode};
 use formwork_api::{FormaCommand, StackOutputs, StateEntry};
 use formwork_client::lookups::Lookups;
 use formwork_core_model::Expr;
+use formwork_core_model::wording::first_few;
 use formwork_forma::Forma;
 use formwork_hcl_import::{
     Corrections, Draft, MAIN, Part, Source, Target, Warning, is_remote_state, translate,
@@ -34,12 +35,7 @@ const MAX_DRAFTS: usize = 200;
 const MAX_LISTED: usize = 20;
 
 fn format_problems(problems: &[String]) -> String {
-    let mut lines: Vec<String> =
-        problems.iter().take(MAX_LISTED).map(|problem| format!("  {problem}\n")).collect();
-    if problems.len() > MAX_LISTED {
-        lines.push(format!("  and {} more\n", problems.len() - MAX_LISTED));
-    }
-    lines.concat()
+    first_few(problems, MAX_LISTED).iter().map(|line| format!("  {line}\n")).collect::<Vec<_>>().concat()
 }
 
 /// A value with null for its references and secrets.

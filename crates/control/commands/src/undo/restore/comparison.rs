@@ -6,6 +6,7 @@ use crate::undo::before::Before;
 use crate::undo::secrets::read_digest;
 use formwork_core_model::group::RESOURCES;
 use formwork_core_model::reserved::UNDECLARABLE;
+use formwork_core_model::wording::backticked;
 use formwork_core_model::{
     CHANGED_SECRETS, Catalog as _, InstanceKey, Json, Label, Lifecycle, Object, OperationId, Patch, Path,
     Planned, Row, RowId, Sealed, StackId, Step, StepId, Stored, TypeRules, digest_of, same, secret_paths_of,
@@ -125,13 +126,14 @@ impl Expectation {
         let Findings { differing, unread, renewed } = findings;
         let is_proven = self.proof == Proof::Read || self.proof == Proof::WholeRead && unread.is_empty();
         if !differing.is_empty() {
-            resource.demote(RestoreOutcome::NotRestored, &format!("it differs in {}", listed(&differing)));
+            resource
+                .demote(RestoreOutcome::NotRestored, &format!("it differs in {}", backticked(&differing)));
         } else if is_proven && *resource == self.resource {
             resource.outcome = RestoreOutcome::Restored;
             resource.reason = (!self.notes.is_empty()).then(|| self.notes.join("; "));
         }
         if differing.is_empty() && !renewed.is_empty() && after.write.is_some() {
-            resource.add_reason(&format!("its provider has renewed {}", listed(&renewed)));
+            resource.add_reason(&format!("its provider has renewed {}", backticked(&renewed)));
         }
         if let Some(generator) = &self.generator {
             let has_new = secret_paths_of(&self.earlier.sent)
@@ -322,8 +324,4 @@ fn add_differences(path: Path, was: &Json, is: &Json, paths: &mut BTreeSet<Path>
         _ if same(was, is) || is_blank(was) && is_blank(is) => {}
         _ => _ = paths.insert(path),
     }
-}
-
-fn listed(paths: &BTreeSet<Path>) -> String {
-    paths.iter().map(|path| format!("`{path}`")).collect::<Vec<_>>().join(", ")
 }

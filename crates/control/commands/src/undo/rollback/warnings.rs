@@ -4,6 +4,7 @@ use super::{RollBack, address_of, defaults};
 use crate::planning::takeovers::forget_or_delete;
 use crate::undo::change::{Change, Changes, StayCause, UndoAction, steps_by_change};
 use crate::undo::references::ChangedReferences;
+use formwork_core_model::wording::backticked;
 use formwork_core_model::{Catalog as _, Diagnostic, ErrorCode, Label, Path, Plan, Row, Step};
 use formwork_deploy::shared::secrets::kept_secrecy::sent;
 use formwork_planner::PatchMark;
@@ -118,8 +119,7 @@ fn lacks_input(change: &Change, path: &Path, reason: &str) -> String {
         let [was, is] = [earlier, present].map(|sent| sent.at(other).map(|value| value.comparable()));
         was != is && !other.contains(path)
     });
-    let others: Vec<String> = others.iter().map(|other| format!("`{other}`")).collect();
-    if others.is_empty() { message } else { format!("{message}, not even to {}", others.join(", ")) }
+    if others.is_empty() { message } else { format!("{message}, not even to {}", backticked(&others)) }
 }
 
 /// The warning that the source still has the changes, unless the plan takes back nothing but patches.

@@ -4,6 +4,7 @@ use super::{ExtractForma, ExtractFormat, ExtractInput, ExtractedForma, Extractor
 use formwork_access::projects::check_project_exists;
 use formwork_access::stacks::APPLY;
 use formwork_commands::records::from_rows::expression;
+use formwork_core_model::wording::first_few;
 use formwork_core_model::{
     Catalog as _, Json, Label, ProjectId, Row, RowId, Secret, Stored, TargetName, TypeName, name_problem,
     target_stack,
@@ -251,10 +252,7 @@ fn check_no_problems(problems: &[String]) -> Result<(), ControlError> {
     if problems.is_empty() {
         return Ok(());
     }
-    let mut listed = problems[..problems.len().min(MAX_LISTED)].to_vec();
-    if problems.len() > MAX_LISTED {
-        listed.push(format!("and {} more", problems.len() - MAX_LISTED));
-    }
+    let listed = first_few(problems, MAX_LISTED);
     Err(ControlError::validation(format!("Nothing was imported:\n  {}", listed.join("\n  "))))
 }
 

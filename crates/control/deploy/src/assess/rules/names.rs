@@ -4,6 +4,7 @@
 use super::known_types::{KnownTypes, TypeShape};
 use super::properties::names_key;
 use super::verdict::{undecided, with_level};
+use formwork_core_model::wording::backticked;
 use formwork_core_model::{Diagnostic, NestedHints, Path, Suggest, TARGET_TYPE};
 use formwork_services::services::rule_engine::{Mentions, RuleSettings};
 use std::collections::BTreeSet;
@@ -65,14 +66,17 @@ impl NameCheck<'_> {
             1 => "type",
             _ => "types",
         };
-        let message =
-            format!("The rule `{}` names the {noun} {}, which no plugin has", self.name, listed(patterns));
+        let message = format!(
+            "The rule `{}` names the {noun} {}, which no plugin has",
+            self.name,
+            backticked(patterns.iter())
+        );
         let suggestions: Vec<String> =
             patterns.iter().filter_map(|pattern| self.known.suggestion(pattern)).collect();
         let hint = if suggestions.is_empty() {
             "correct the name, install its plugin or provider, or move it to `optionalTypes`".to_owned()
         } else {
-            format!("did you mean {}?", listed(&suggestions))
+            format!("did you mean {}?", backticked(&suggestions))
         };
         Some(with_level(undecided(Path::root(), message), false).hint(hint))
     }
@@ -183,7 +187,7 @@ impl NameCheck<'_> {
             is_relevant && !read.is_empty() && self.reads_nothing_of(type_name)
         };
         let warning = |type_name: &String| {
-            let read = listed(&read.iter().copied().collect::<Vec<_>>());
+            let read = backticked(read.iter());
             let message =
                 format!("The rule `{}` reads only {read}, which `{type_name}` does not have", self.name);
             with_level(undecided(Path::root(), message), false)
@@ -197,10 +201,6 @@ impl NameCheck<'_> {
             .map(warning)
             .collect()
     }
-}
-
-fn listed(names: &[impl AsRef<str>]) -> String {
-    names.iter().map(|name| format!("`{}`", name.as_ref())).collect::<Vec<_>>().join(", ")
 }
 
 /// The first key of a path that a type lacks; `None` if it has the path, or its schema does not say.

@@ -10,6 +10,7 @@ use crate::planning::request_index::Referent;
 use crate::planning::requested::is_requested;
 use crate::planning::resolve::{SecretSource, unavailable};
 use crate::planning::tiers::text_at;
+use formwork_core_model::wording::backticked;
 use formwork_core_model::{
     Action, Cause, CauseKind, CauseLink, Certainty, Condition, DeletionPolicy, Diagnostic, ErrorCode, Guard,
     LookupRule, NativeId, Object, PatchOp, Path, Planned, ReplaceOrder, Row, Step, StepId, Stored,
@@ -82,11 +83,10 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
         for operation in &mut patch {
             operation.immutable = fixed.iter().any(|path| operation.path.contains(path));
         }
-        let names: Vec<String> = fixed.iter().map(|path| format!("`{path}`")).collect();
         let text = format!(
             "`{}` becomes another one, since {} can't change in place",
             case.resource().label,
-            names.join(", ")
+            backticked(fixed.iter())
         );
         self.replace(case, change, patch, Condition::Always, Some(text));
     }

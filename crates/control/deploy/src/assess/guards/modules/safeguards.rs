@@ -2,6 +2,7 @@
 
 use crate::prepare::PreparedPlan;
 use formwork_core_model::group::{CallView, GroupChanges};
+use formwork_core_model::wording::first_few;
 use formwork_core_model::{
     Action, DeletionPolicy, Diagnostic, Diagnostics, ErrorCode, Expr, Object, RowObject, Step,
 };
@@ -134,13 +135,8 @@ impl ModuleCall<'_> {
 
 /// Some addresses for a message; `None` if there are none.
 fn listed<'a>(addresses: impl Iterator<Item = &'a str>) -> Option<String> {
-    let mut names: Vec<String> = addresses.map(|address| format!("`{address}`")).collect();
-    let more = names.len().checked_sub(1)?.saturating_sub(MAX_NAMED - 1);
-    names.truncate(MAX_NAMED);
-    if more > 0 {
-        names.push(format!("and {more} more"));
-    }
-    Some(names.join(", "))
+    let names = first_few(addresses.map(|address| format!("`{address}`")), MAX_NAMED);
+    (!names.is_empty()).then(|| names.join(", "))
 }
 
 /// Removes the instance keys from an address: `module.a["x"].b_c.d[0]` becomes `module.a.b_c.d`.
