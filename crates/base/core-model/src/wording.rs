@@ -1,5 +1,6 @@
 //! Pieces of messages for people.
 
+use std::error::Error;
 use std::fmt::Display;
 
 /// Names in backticks, separated by commas.
@@ -23,4 +24,13 @@ pub fn name_few(names: impl IntoIterator<Item = impl Display>, most: usize) -> S
     let mut shown = first_few(names, most);
     let others = shown.split_off(most.min(shown.len()));
     shown.join(", ") + &others.first().map_or_default(|others| format!(" {others}"))
+}
+
+/// An error's message followed by those of all its causes, separated by colons.
+pub fn with_all_causes(error: &dyn Error) -> String {
+    let mut line = error.to_string();
+    for cause in std::iter::successors(error.source(), |&cause| cause.source()) {
+        line = format!("{line}: {cause}");
+    }
+    line
 }

@@ -3,6 +3,7 @@
 use crate::calls::rate::Rates;
 use crate::versions::Versions;
 use crate::{Clock, EngineOptions, Hooks, OperationHandle, Registry};
+use formwork_core_model::wording::with_all_causes;
 use formwork_core_model::{InstanceKey, OperationId};
 use formwork_store_core::Store;
 use parking_lot::Mutex;
@@ -94,12 +95,7 @@ impl Shared {
 
     /// Logs and records that an operation cannot be recovered.
     pub(crate) fn report_unreadable(&self, id: &OperationId, error: &dyn std::error::Error) {
-        let mut reason = error.to_string();
-        let mut source = error.source();
-        while let Some(cause) = source {
-            reason = format!("{reason}: {cause}");
-            source = cause.source();
-        }
+        let reason = with_all_causes(error);
         tracing::error!(operation = %id, reason, "an operation can't be recovered");
         self.state.lock().unreadable.insert(id.clone(), reason);
     }

@@ -12,6 +12,7 @@ use crate::platform::Platform;
 use crate::properties::Completeness;
 use crate::view::View;
 use async_trait::async_trait;
+use formwork_core_model::wording::with_all_causes;
 use formwork_core_model::{ErrorCode, Json, NativeId, OperationErrorCode, TypeName};
 use formwork_plugin::{
     CallContext, CallLimits, CreateRequest, DeleteBlocker, DeleteRequest, ListRequest, ListResult, Operation,
@@ -20,7 +21,7 @@ use formwork_plugin::{
 use formwork_store_core::{DomainError, DomainJob, ListQuery, StoreError};
 use serde::Deserialize;
 use serde_json::json;
-use std::{collections::BTreeSet, error::Error as _};
+use std::collections::BTreeSet;
 
 const NAMESPACE: &str = "platform";
 /// The most ids that one page of a list holds.
@@ -282,13 +283,7 @@ fn unexpected(failed: JobFailure) -> PluginError {
 
 /// Reports a store failure as a lost plugin, because it is unknown whether the call had an effect.
 fn lost(error: &StoreError) -> PluginError {
-    let mut reason = error.to_string();
-    let mut source = error.source();
-    while let Some(cause) = source {
-        reason = format!("{reason}: {cause}");
-        source = cause.source();
-    }
-    PluginError::Lost { namespace: NAMESPACE.to_owned(), reason }
+    PluginError::Lost { namespace: NAMESPACE.to_owned(), reason: with_all_causes(error) }
 }
 
 /// The error for a stored outcome that does not decode, because its token was used for another kind of call.

@@ -16,6 +16,7 @@ use formwork_client::error::{EvalError, LoadError, Overrun, ProjectError};
 use formwork_client::forma::{self, Checked, FormaInput};
 use formwork_client::pkl::Confinement;
 use formwork_client::project::{Project, definition, schemas};
+use formwork_core_model::wording::with_all_causes;
 use formwork_core_model::{Diagnostic, ErrorCode};
 use gen_lsp_types::DiagnosticSeverity;
 use parking_lot::Mutex;
@@ -226,18 +227,10 @@ impl Check<'_> {
             LoadError::Eval(error) => Diagnostic {
                 hint: error.hint().map(str::to_owned),
                 detail: error.detail(),
-                ..diagnostic(with_causes(error))
+                ..diagnostic(with_all_causes(error))
             },
-            error => diagnostic(with_causes(error)),
+            error => diagnostic(with_all_causes(error)),
         };
         vec![self.places.finding(&single)]
     }
-}
-
-/// An error's message, followed by those of all its causes.
-fn with_causes(error: &(dyn std::error::Error + 'static)) -> String {
-    std::iter::successors(Some(error), |cause| cause.source())
-        .map(ToString::to_string)
-        .collect::<Vec<_>>()
-        .join(": ")
 }
