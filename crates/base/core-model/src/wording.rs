@@ -34,3 +34,9 @@ pub fn with_all_causes(error: &dyn Error) -> String {
     }
     line
 }
+
+/// A word with its first letter in upper case.
+pub fn capitalised(word: &str) -> String {
+    let mut letters = word.chars();
+    letters.next().map_or_default(|first| first.to_uppercase().chain(letters).collect())
+}

@@ -5,6 +5,7 @@ use super::{kebab, routed, soat_names};
 use clap::{Arg, ArgAction, ArgMatches, Command};
 use formwork_api::{Client, json::JsonError};
 use formwork_client::files::json_problem;
+use formwork_core_model::wording::capitalised;
 use formwork_core_model::{Kind, PropertySchema, Schema};
 use formwork_platform::{
     ActionBody, ActionField, RestAction, RestRoute, UpdateMode, rest_routes, rest_schema,
@@ -170,11 +171,6 @@ fn spelled(word: &str) -> &str {
         "api" => "API",
         word => word,
     }
-}
-
-fn capitalised(word: &str) -> String {
-    let mut letters = word.chars();
-    letters.next().map_or_else(String::new, |first| first.to_uppercase().chain(letters).collect())
 }
 
 /// The indefinite article for a noun; empty for a plural or an uncountable one.

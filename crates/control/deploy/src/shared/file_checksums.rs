@@ -7,12 +7,12 @@ use base64::prelude::BASE64_STANDARD;
 use formwork_core_model::{FileContent, InstanceKey, Secret};
 use formwork_plugin::HostPaths;
 use formwork_sandbox::Sandbox;
+use formwork_secret::hex;
 use formwork_services::services::Services;
 use md5::Md5;
 use parking_lot::Mutex;
 use sha2::{Digest, Sha256};
 use std::collections::HashMap;
-use std::fmt::Write as _;
 use std::fs::{self, File};
 use std::io::{BufRead as _, BufReader, Read as _};
 use std::path::{Path, PathBuf};
@@ -178,11 +178,7 @@ impl Checksums {
 
 /// Whether a text is a checksum in hexadecimal or Base64.
 fn spells(text: &str, checksum: &[u8]) -> bool {
-    let mut hex = String::new();
-    for byte in checksum {
-        let _ = write!(hex, "{byte:02x}");
-    }
-    text == hex || text == BASE64_STANDARD.encode(checksum)
+    text == hex(checksum) || text == BASE64_STANDARD.encode(checksum)
 }
 
 /// It covers the name too, so that nobody can test a guess of one file with another.

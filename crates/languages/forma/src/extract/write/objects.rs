@@ -9,6 +9,7 @@ use super::{Loss, Observed};
 use crate::extract::{Alternative, Kind, MemberShape, TypeShape};
 use crate::lower::KEEP_STORED;
 use base64::Engine as _;
+use formwork_core_model::wording::capitalised;
 use formwork_core_model::{Json, Lifecycle, same};
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -287,10 +288,7 @@ fn is_default(member: &MemberShape, value: &Observed) -> bool {
 pub(super) fn key_of(member: &MemberShape, keys: Keys) -> String {
     match keys {
         Keys::Wire => member.key.clone(),
-        Keys::Capitalized => {
-            let mut letters = member.name.chars();
-            letters.next().map_or_default(|first| first.to_uppercase().chain(letters).collect())
-        }
+        Keys::Capitalized => capitalised(&member.name),
     }
 }
 

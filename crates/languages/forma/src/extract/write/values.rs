@@ -415,8 +415,11 @@ impl ValueWriter<'_, '_> {
         let mut notes = Vec::new();
         for (key, value) in members {
             let written = self.within(key, |values| values.write(value, element, within))?;
-            let key: Arc<str> =
-                if at.keys == Keys::Capitalized { decapitalized(key).into() } else { Arc::clone(key) };
+            let key: Arc<str> = if at.keys == Keys::Capitalized {
+                pkl_data::text::decapitalize(key).into()
+            } else {
+                Arc::clone(key)
+            };
             if alternative.kind == Kind::Map {
                 arguments.extend([Code::Text(key), written.code]);
                 notes.extend(written.notes);
@@ -484,10 +487,4 @@ pub(super) fn whole(float: f64) -> Option<i64> {
     let is_exact = float.fract() == 0.0 && float.abs() < 9_007_199_254_740_992.0;
     #[expect(clippy::cast_possible_truncation, reason = "it has no fraction and is in range")]
     is_exact.then_some(float as i64)
-}
-
-/// Converts the first letter of a key to lower case.
-pub(super) fn decapitalized(key: &str) -> String {
-    let mut letters = key.chars();
-    letters.next().map_or_default(|first| first.to_lowercase().chain(letters).collect())
 }
