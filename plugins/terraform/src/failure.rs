@@ -55,11 +55,8 @@ impl From<Failure> for PluginError {
 
 /// Joins problems into one message, each with its path. Beyond [`MAX_SHOWN`] they are only counted.
 fn listed(problems: &[PropertyProblem]) -> String {
-    let shown =
-        problems.iter().map(
-            |PropertyProblem { path, message }| {
-                if path.is_root() { message.clone() } else { format!("`{path}`: {message}") }
-            },
-        );
-    first_few(shown, MAX_SHOWN).join("; ")
+    let describe = |PropertyProblem { path, message }: &PropertyProblem| {
+        if path.is_root() { message.clone() } else { format!("`{path}`: {message}") }
+    };
+    first_few(problems.iter().map(describe), MAX_SHOWN).join("; ")
 }

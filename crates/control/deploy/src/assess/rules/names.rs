@@ -69,7 +69,7 @@ impl NameCheck<'_> {
         let message = format!(
             "The rule `{}` names the {noun} {}, which no plugin has",
             self.name,
-            backticked(patterns.iter())
+            backticked(patterns)
         );
         let suggestions: Vec<String> =
             patterns.iter().filter_map(|pattern| self.known.suggestion(pattern)).collect();

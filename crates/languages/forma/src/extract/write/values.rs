@@ -8,6 +8,7 @@ use super::{Loss, Observed, ObservedLeaf, SecretsAs};
 use crate::extract::{Alternative, Kind, TypeShape};
 use formwork_core_model::Json;
 use formwork_core_model::setting_names::{holds_headers, is_connection_string, is_sealed_in_targets};
+use pkl_data::text::decapitalize;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -415,11 +416,8 @@ impl ValueWriter<'_, '_> {
         let mut notes = Vec::new();
         for (key, value) in members {
             let written = self.within(key, |values| values.write(value, element, within))?;
-            let key: Arc<str> = if at.keys == Keys::Capitalized {
-                pkl_data::text::decapitalize(key).into()
-            } else {
-                Arc::clone(key)
-            };
+            let key: Arc<str> =
+                if at.keys == Keys::Capitalized { decapitalize(key).into() } else { Arc::clone(key) };
             if alternative.kind == Kind::Map {
                 arguments.extend([Code::Text(key), written.code]);
                 notes.extend(written.notes);
