@@ -40,3 +40,11 @@ pub fn capitalised(word: &str) -> String {
     let mut letters = word.chars();
     letters.next().map_or_default(|first| first.to_uppercase().chain(letters).collect())
 }
+
+/// Formats a count with its noun in the singular or plural.
+pub fn counted(count: impl TryInto<u64>, noun: &str) -> String {
+    match count.try_into().unwrap_or(u64::MAX) {
+        1 => format!("1 {noun}"),
+        count => format!("{count} {noun}s"),
+    }
+}

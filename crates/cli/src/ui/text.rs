@@ -1,6 +1,7 @@
 //! Makes untrusted text, such as a server's message or a template's label, safe to print. Control characters are made
 //! visible, and lines that must not wrap are truncated.
 
+pub(crate) use formwork_core_model::wording::counted;
 use formwork_diagnostics::{clean, width};
 use formwork_rules::is_invisible;
 pub(crate) use formwork_rules::shell_word;
@@ -81,14 +82,6 @@ pub(crate) fn escape_in_json(text: String, needs_escape: fn(char) -> bool) -> St
         }
     }
     safe
-}
-
-/// Formats a count with its noun in the singular or plural.
-pub(crate) fn counted(count: impl TryInto<u64>, noun: &str) -> String {
-    match count.try_into().unwrap_or(u64::MAX) {
-        1 => format!("1 {noun}"),
-        count => format!("{count} {noun}s"),
-    }
 }
 
 #[cfg(test)]

@@ -4,6 +4,7 @@ use crate::records::stacks::origin::Origin;
 use crate::records::stacks::{inputs_digest, stack_labels, stacks_named};
 use formwork_access::authorise;
 use formwork_access::stacks::stack_request;
+use formwork_core_model::wording::counted;
 use formwork_core_model::{Diagnostic, ErrorCode, Path, Plan, ProjectId, Row, RowId};
 use formwork_deploy::shared::restore::RestoredResource;
 use formwork_forma_model::{Forma, Stack};
@@ -221,7 +222,7 @@ pub(crate) fn untouched<'r>(rows: &'r [Row], plan: &Plan) -> Vec<&'r Row> {
 
 /// A count with its noun, such as "2 resources".
 pub(crate) fn resources(count: usize) -> String {
-    format!("{count} resource{}", if count == 1 { "" } else { "s" })
+    counted(count, "resource")
 }
 
 /// The sorted labels of some rows, for a message.

@@ -1,6 +1,7 @@
 //! The operators of JSON Logic, and how many arguments each takes.
 
 use crate::node::Node;
+use formwork_core_model::wording::counted;
 
 /// An operator.
 pub(super) struct Operator {
@@ -100,7 +101,7 @@ impl Operator {
         if (self.least..=self.most).contains(&given) {
             return None;
         }
-        let arguments = |count: usize| format!("{count} argument{}", if count == 1 { "" } else { "s" });
+        let arguments = |count: usize| counted(count, "argument");
         let takes = match (self.least, self.most) {
             (least, most) if least == most => arguments(least),
             (least, MANY) => format!("{} at least", arguments(least)),

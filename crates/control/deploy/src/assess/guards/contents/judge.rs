@@ -4,6 +4,7 @@
 use super::DeletionSite;
 use super::inventory::{Deletion, Lifetime, ObjectState};
 use crate::authorise::HIDDEN_RESOURCE;
+use formwork_core_model::wording::counted;
 use formwork_core_model::{
     Action, Condition, DeletionPolicy, Diagnostic, Diagnostics, ErrorCode, OperationKind, Plan, Sameness,
     StackId, Step,
@@ -181,8 +182,7 @@ pub(super) fn answer(plan: &Plan, deletion: &Deletion<'_>, contents: &Contents) 
         return found;
     }
     let count = contents.unmanaged.len().saturating_add(contents.unnamed);
-    let objects =
-        if count == 1 { "1 unmanaged object".to_owned() } else { format!("{count} unmanaged objects") };
+    let objects = counted(count, "unmanaged object");
     let effect = if contents.blocks { "fails while it contains" } else { "also deletes" };
     let more = if contents.unnamed == 0 { String::new() } else { format!(", and {} more", contents.unnamed) };
     let message = format!("{verb} `{label}` {effect} {objects}: {}{more}", contents.unmanaged.join(", "));
