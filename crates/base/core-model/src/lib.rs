@@ -43,6 +43,7 @@ mod identity;
 mod input_file;
 mod inputs;
 mod journal;
+pub mod json;
 mod lifecycle;
 mod masked;
 mod metadata;

@@ -1,5 +1,6 @@
 //! Finds the masks that stand for secrets in a value.
 
+use crate::json::any_part;
 use crate::{Json, mask};
 
 /// Whether a value is the [`mask`] of a secret.
@@ -9,9 +10,5 @@ pub fn is_masked(value: &Json) -> bool {
 
 /// Whether a secret is masked anywhere in a value.
 pub fn has_mask(value: &Json) -> bool {
-    match value {
-        Json::Array(items) => items.iter().any(has_mask),
-        Json::Object(members) => is_masked(value) || members.values().any(has_mask),
-        _ => false,
-    }
+    any_part(value, &is_masked)
 }

@@ -2,6 +2,7 @@
 
 use super::literal;
 use formwork_api::PropertyChange;
+use formwork_core_model::json::any_part;
 use serde_json::{Value, json};
 use std::borrow::Cow;
 
@@ -47,12 +48,7 @@ pub(super) fn merged(property: &PropertyChange) -> PropertyChange {
 
 /// Whether `part` occurs in `value`, at any depth.
 fn has(value: &Value, part: &Value) -> bool {
-    match value {
-        _ if value == part => true,
-        Value::Array(items) => items.iter().any(|item| has(item, part)),
-        Value::Object(members) => members.values().any(|member| has(member, part)),
-        _ => false,
-    }
+    any_part(value, &|within| within == part)
 }
 
 /// Whether a value is a partly known string with a secret in it.

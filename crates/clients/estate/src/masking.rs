@@ -2,6 +2,7 @@
 
 use crate::secret_flow::{Paths, below, parts_at};
 use formwork_api::PropertyChange;
+use formwork_core_model::json::agree;
 use formwork_core_model::setting_names::holds_credential;
 use formwork_secret::{Redactor, has_secret_form};
 use serde_json::{Value, json};
@@ -129,18 +130,11 @@ pub(crate) fn is_as_shown(shown: &Value, value: &Value) -> bool {
 
 /// Whether two values are equal, if null and empty ones count as the same at any depth. Providers swap those when they read.
 pub(crate) fn is_alike(left: &Value, right: &Value) -> bool {
-    let is_blank =
-        |value: &Value| value.is_null() || *value == "" || *value == json!([]) || *value == json!({});
-    match (left, right) {
-        (Value::Array(old), Value::Array(new)) => {
-            old.len() == new.len() && old.iter().zip(new).all(|(old, new)| is_alike(old, new))
-        }
-        (Value::Object(old), Value::Object(new)) => {
-            old.len() == new.len()
-                && old.iter().all(|(key, old)| new.get(key).is_some_and(|new| is_alike(old, new)))
-        }
-        _ => formwork_model::same(left, right) || is_blank(left) && is_blank(right),
-    }
+    agree(left, right, |left, right| {
+        let is_blank =
+            |value: &Value| value.is_null() || *value == "" || *value == json!([]) || *value == json!({});
+        formwork_model::same(left, right) || is_blank(left) && is_blank(right)
+    })
 }
 
 /// The keys of some objects.

@@ -6,6 +6,7 @@
 //! `at` is the path of the value at hand among its resource's properties. `places` are the paths at which that resource has
 //! had secrets at any time.
 
+use formwork_core_model::json::{edit_strings, for_each_scalar};
 use formwork_core_model::reserved::{SECRET_PLACEHOLDER, UNKNOWN_PLACEHOLDER};
 use formwork_core_model::{
     Amend, Digest, InstanceKey, Json, Patch, Path, Planned, PlannedLeaf, Segment, Step, Stored, StoredLeaf,
@@ -84,11 +85,7 @@ impl SecretIndex {
 
     /// Adds the scalars of a value that is shown anyway.
     pub fn add_public(&mut self, value: &Json) {
-        match value {
-            Json::Array(items) => items.iter().for_each(|item| self.add_public(item)),
-            Json::Object(members) => members.values().for_each(|member| self.add_public(member)),
-            scalar => _ = self.public.insert(as_text(scalar)),
-        }
+        for_each_scalar(value, &mut |scalar| _ = self.public.insert(as_text(scalar)));
     }
 
     /// Adds the secrets that a value has in the clear, so that their copies in other values are found.
@@ -141,12 +138,7 @@ impl SecretIndex {
 
     /// Replaces the secrets in every string of a document.
     pub fn redact_all(&self, document: &mut Json) {
-        match document {
-            Json::String(text) => *text = self.redact(text).into_owned(),
-            Json::Array(items) => items.iter_mut().for_each(|item| self.redact_all(item)),
-            Json::Object(members) => members.values_mut().for_each(|member| self.redact_all(member)),
-            _ => {}
-        }
+        edit_strings(document, &|text| self.redact(text).into_owned());
     }
 
     /// The paths of the parts of a value that are or contain a secret, relative to that value.

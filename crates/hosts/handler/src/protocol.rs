@@ -3,6 +3,7 @@
 use crate::failure::{Effect, Reason};
 use crate::transport::Reply;
 use bytes::Bytes;
+use formwork_core_model::json::{any_member, any_string};
 use formwork_core_model::{Json, NativeId, Path, Segment};
 use formwork_http::StatusCode;
 use serde::Serialize;
@@ -82,14 +83,7 @@ pub(crate) fn parse_reply(reply: &Reply) -> Result<JsonObject, Reason> {
 
 /// Whether any string or key contains U+0000, which not every database can store.
 fn holds_nul(value: &Json) -> bool {
-    match value {
-        Json::String(text) => text.contains('\0'),
-        Json::Array(items) => items.iter().any(holds_nul),
-        Json::Object(members) => {
-            members.iter().any(|(name, member)| name.contains('\0') || holds_nul(member))
-        }
-        Json::Null | Json::Bool(_) | Json::Number(_) => false,
-    }
+    any_string(value, &|text| text.contains('\0')) || any_member(value, &|name, _| name.contains('\0'))
 }
 
 /// Describes a reply whose status is not 2xx, and decides whether the request may have had an effect.

@@ -1,6 +1,7 @@
 //! Removes secrets from a refusal, whose messages may quote values.
 
 use crate::findings::Refusal;
+use formwork_core_model::json::edit_strings;
 use formwork_core_model::{Json, Path};
 use formwork_secret::{Redactor, Secret};
 use formwork_store_core::DomainError;
@@ -53,12 +54,7 @@ fn add_words(redactor: &mut Redactor, value: &Json) {
 
 /// Redacts all strings in a refusal's `meta`. Recursion is safe: Formwork builds it, a few levels deep.
 fn redact_json(redactor: &Redactor, value: &Json) -> Json {
-    match value {
-        Json::String(text) => redactor.redact(text).into_owned().into(),
-        Json::Array(items) => items.iter().map(|item| redact_json(redactor, item)).collect(),
-        Json::Object(members) => Json::Object(
-            members.iter().map(|(name, member)| (name.clone(), redact_json(redactor, member))).collect(),
-        ),
-        other => other.clone(),
-    }
+    let mut redacted = value.clone();
+    edit_strings(&mut redacted, &|text| redactor.redact(text).into_owned());
+    redacted
 }

@@ -2,6 +2,7 @@
 
 use crate::Obstacle;
 use crate::document::DocumentChange;
+use formwork_core_model::json::any_member;
 use formwork_core_model::{
     Amend, Amendment, DriftedProperty, Json, Path, Segment, Unabsorbed, amend, has_mask, same,
 };
@@ -157,11 +158,7 @@ impl<'d> Change<'d> {
 
 /// Whether a value that is known only during the apply is anywhere in a value.
 fn has_unknown(value: &Json) -> bool {
-    match value {
-        Json::Array(items) => items.iter().any(has_unknown),
-        Json::Object(members) => members.contains_key("ref") || members.values().any(has_unknown),
-        _ => false,
-    }
+    any_member(value, &|key, _| key == "ref")
 }
 
 /// The effect of a change on one member or element of a collection.

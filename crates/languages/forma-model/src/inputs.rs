@@ -2,6 +2,7 @@
 //! or from evaluating the same file for another environment.
 
 use crate::{Forma, Stack, VariableView};
+use formwork_core_model::json::for_each_scalar;
 use formwork_core_model::{Json, as_text, canonical_bytes, sha256_hex};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -67,12 +68,7 @@ impl Forma {
 
 /// Adds the strings, numbers and Booleans of a value, at any depth.
 pub(crate) fn add_scalars(value: &Json, found: &mut Vec<String>) {
-    match value {
-        Json::Null => {}
-        Json::Array(items) => items.iter().for_each(|item| add_scalars(item, found)),
-        Json::Object(members) => members.values().for_each(|member| add_scalars(member, found)),
-        scalar => found.push(as_text(scalar)),
-    }
+    for_each_scalar(value, &mut |scalar| found.extend((!scalar.is_null()).then(|| as_text(scalar))));
 }
 
 /// Whether a label contains a value, in any case, and not as part of a longer word.

@@ -6,6 +6,7 @@ use crate::implied::children;
 use crate::inputs::add_scalars;
 use crate::literals::without_prefix;
 use crate::wire::MASK;
+use formwork_core_model::json::edit_scalars;
 use formwork_core_model::setting_names::{OBJECT_NAMES, is_only_credential, shows_destination};
 use formwork_core_model::{Expr, ExprLeaf, Json, Part, Path, Secret, Segment, as_text};
 use formwork_secret::{REDACTED, Redactor, may_be_word, repeats_variable};
@@ -136,16 +137,11 @@ impl Texts {
 
     /// Masks each string and number in a value that occurs only in secrets.
     fn mask(&self, value: &mut Json) {
-        match value {
-            Json::Null | Json::Bool(_) => {}
-            Json::Array(items) => items.iter_mut().for_each(|item| self.mask(item)),
-            Json::Object(members) => members.values_mut().for_each(|member| self.mask(member)),
-            Json::String(_) | Json::Number(_) => {
-                if self.is_only_secret(&as_text(value)) {
-                    *value = MASK.into();
-                }
+        edit_scalars(value, &|scalar| {
+            if (scalar.is_string() || scalar.is_number()) && self.is_only_secret(&as_text(scalar)) {
+                *scalar = MASK.into();
             }
-        }
+        });
     }
 
     /// Whether some secret contains `text`, and no public text does.

@@ -1,6 +1,7 @@
 //! The syntax of `param`, `ref` and `sub` expressions: an object with exactly one key, whose value is a string.
 
 use formwork_core_model::Json;
+use formwork_core_model::json::any_part;
 
 /// The syntactic form of a value in a template.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -59,14 +60,7 @@ pub fn expression_kind(value: &Json) -> Option<&str> {
 /// Whether a value has an expression at any depth. A `literal` is unwrapped only if it holds one, so it needs no case
 /// of its own.
 fn holds_expression(value: &Json) -> bool {
-    if expression_kind(value).is_some() {
-        return true;
-    }
-    match value {
-        Json::Array(items) => items.iter().any(holds_expression),
-        Json::Object(members) => members.values().any(holds_expression),
-        _ => false,
-    }
+    any_part(value, &|part| expression_kind(part).is_some())
 }
 
 /// A piece of the text of a `sub`.

@@ -1,6 +1,7 @@
 //! Lets code for plain JSON handle values with secrets and references. Each of those leaves is temporarily replaced
 //! by a marker string.
 
+use formwork_core_model::json::any_string;
 use formwork_core_model::{Expr, ExprLeaf, Json};
 
 /// The start of a marker, which no name or label can contain. The leaf's number follows.
@@ -34,7 +35,7 @@ impl Leaves {
     /// A value with the leaves in place of their markers.
     pub(crate) fn restore(&self, value: Json) -> Expr {
         match value {
-            value if self.0.is_empty() || !has_marker(&value) => value.into(),
+            value if self.0.is_empty() || !any_string(&value, &is_marker) => value.into(),
             Json::Array(items) => Expr::array(items.into_iter().map(|item| self.restore(item)).collect()),
             Json::Object(members) => Expr::object(
                 members.into_iter().map(|(key, member)| (key.into(), self.restore(member))).collect(),
@@ -46,14 +47,5 @@ impl Leaves {
                 leaf.map_or(Expr::Plain(marker), Expr::Leaf)
             }
         }
-    }
-}
-
-fn has_marker(value: &Json) -> bool {
-    match value {
-        Json::String(text) => is_marker(text),
-        Json::Array(items) => items.iter().any(has_marker),
-        Json::Object(members) => members.values().any(has_marker),
-        _ => false,
     }
 }

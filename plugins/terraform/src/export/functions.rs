@@ -4,8 +4,8 @@
 
 use super::syntax::{Expression, Piece, attribute_step};
 use super::typed::TypedCode;
-use crate::json::any_scalar;
 use crate::schema::Type;
+use formwork_core_model::json::any_scalar;
 use formwork_model::{Formula, Function, Json, Segment, Term, as_text};
 
 /// The characters that Terraform's `jsonencode` writes differently.

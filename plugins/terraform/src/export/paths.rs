@@ -6,7 +6,7 @@
 use super::calls::Call;
 use super::values::EnclosingBlock;
 use super::writer::Writer;
-use crate::json::edit_scalars;
+use formwork_core_model::json::edit_scalars;
 use formwork_core_model::setting_names::{holds_path, may_hold_path};
 use formwork_forma_model::export::{FileCopy, SnapshotResource};
 use formwork_model::{Json, Segment};

@@ -8,10 +8,11 @@ use super::root::VALUE;
 use super::secrecy::{Secrecy, has_unknown_secret, is_as_shown, marks_at, masked};
 use super::stored::{Output, with_deposed};
 use crate::failure::Failure;
-use crate::json::{agree, any_scalar, is_blank};
+use crate::json::is_blank;
 use crate::schema::Block;
 use crate::secrets::Secrets;
 use formwork_core_model::group::EPHEMERAL_INPUTS;
+use formwork_core_model::json::{agree, any_scalar};
 use formwork_model::module_call::{
     ACTION, Approved, FORCED_BY, InnerAction, MOVED_FROM, OUTPUTS, RESOURCES, inner_path, is_action,
 };

@@ -2,9 +2,10 @@
 
 use super::changes::has_any_mark;
 use super::stored::for_each_sensitive;
-use crate::json::{agree, is_blank};
+use crate::json::is_blank;
 use crate::schema::Block;
 use crate::secrets::Secrets;
+use formwork_core_model::json::agree;
 use formwork_core_model::reserved::SECRET_PLACEHOLDER;
 use formwork_model::{Json, same};
 use serde_json::json;

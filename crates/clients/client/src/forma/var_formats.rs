@@ -11,6 +11,7 @@ use crate::env_file::EnvFile;
 use crate::error::{EvalError, FileError, LoadError, UsageError};
 use crate::{files, pipes, sops, variable_text};
 use formwork_api::json::REQUEST_DEPTH;
+use formwork_core_model::json::any_member;
 use formwork_core_model::{
     Diagnostic, DiagnosticDetail, ErrorCode, Path as ValuePath, Segment, SourceFile, SourceMap, SourceNode,
     SourceRange,
@@ -181,13 +182,7 @@ pub(super) fn collection(text: &str) -> Option<Value> {
 
 /// Whether YAML took one of Terraform's assignments, such as `{a = b}`, for a key without a value.
 fn has_assignment(value: &Value) -> bool {
-    match value {
-        Value::Array(items) => items.iter().any(has_assignment),
-        Value::Object(members) => members.iter().any(|(key, member)| {
-            key.contains('=') || key.contains(':') && member.is_null() || has_assignment(member)
-        }),
-        _ => false,
-    }
+    any_member(value, &|key, member| key.contains('=') || key.contains(':') && member.is_null())
 }
 
 /// Reads a `.json` file, which may be empty. The reader of YAML keeps the lines and the spellings of numbers.

@@ -3,6 +3,7 @@
 //! Nobody has said which of such an object's values are secret, so a property is content unless it is known to be harmless.
 
 use super::unmanaged::UnmanagedDoc;
+use formwork_core_model::json::any_string;
 use formwork_core_model::reserved::{TARGET_ADDRESS, UNDECLARABLE};
 use formwork_core_model::setting_names::holds_content;
 use formwork_core_model::{
@@ -74,12 +75,7 @@ fn is_names(value: &Json) -> bool {
 }
 
 fn has_text(value: &Json) -> bool {
-    match value {
-        Json::String(text) => !text.is_empty(),
-        Json::Array(items) => items.iter().any(has_text),
-        Json::Object(members) => members.values().any(has_text),
-        _ => false,
-    }
+    any_string(value, &|text| !text.is_empty())
 }
 
 #[cfg(test)]

@@ -7,6 +7,7 @@ use super::request_index::{Referent, RequestIndex};
 use super::tiers::text_at;
 use crate::opinion::overlap;
 use formwork_core_model::group::{InnerAction, RESOURCES, inner_path, is_action, is_state_only};
+use formwork_core_model::json::any_string;
 use formwork_core_model::setting_names::REFERENCED_NAMES;
 use formwork_core_model::{
     Action, DependentFate, Expr, ExprLeaf, Json, LookupRule, Parent, Part, Patch, PatchOp, Path, Planned,
@@ -162,16 +163,11 @@ fn has_name_of_replaced(step: &Step, live: &Stored, output: &Path) -> bool {
 
 /// Whether a string in a value is a part of an object's id, or contains that id or one of the object's names.
 fn names_object(value: &Json, id: &str, names: &[String]) -> bool {
-    match value {
-        Json::String(text) => {
-            // A number occurs by chance in addresses and versions.
-            let contains = |name: &str| name.contains(char::is_alphabetic) && is_in_id(name, text);
-            is_in_id(text, id) || contains(id) || names.iter().any(|name| name == text || contains(name))
-        }
-        Json::Array(items) => items.iter().any(|item| names_object(item, id, names)),
-        Json::Object(members) => members.values().any(|member| names_object(member, id, names)),
-        _ => false,
-    }
+    any_string(value, &|text| {
+        // A number occurs by chance in addresses and versions.
+        let contains = |name: &str| name.contains(char::is_alphabetic) && is_in_id(name, text);
+        is_in_id(text, id) || contains(id) || names.iter().any(|name| name == text || contains(name))
+    })
 }
 
 fn planned_changes(step: &Step) -> &[PatchOp] {

@@ -4,6 +4,7 @@
 //! the other's changes. The resource is preferred, since two groups that admit each other could not be created otherwise.
 
 use super::{FoundResource, Imports, Loss, Observed, Report};
+use formwork_core_model::json::any_scalar;
 use formwork_core_model::{ExtractFact, InlineParts, Json, PartForm, Path, PluginHints, TypeName};
 use std::collections::{HashMap, HashSet};
 
@@ -129,11 +130,5 @@ fn remove(resource: &mut FoundResource, key: &str) {
 
 /// Whether a value has nothing but nulls, empty strings and `false`.
 fn is_blank(value: &Json) -> bool {
-    match value {
-        Json::Null | Json::Bool(false) => true,
-        Json::Bool(true) | Json::Number(_) => false,
-        Json::String(text) => text.is_empty(),
-        Json::Array(items) => items.iter().all(is_blank),
-        Json::Object(members) => members.values().all(is_blank),
-    }
+    !any_scalar(value, &|scalar| !(scalar.is_null() || *scalar == false || *scalar == ""))
 }

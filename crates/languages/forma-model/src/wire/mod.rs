@@ -13,6 +13,7 @@ use crate::forma::{Description, Forma, Named, Policy, Resource, Stack, Target, T
 use crate::implied::changed_at;
 use crate::references::{self, Envelope};
 use crate::{ClassDefaults, Lookup, Part, Safeguards, Selection, secret};
+use formwork_core_model::json::any_member;
 use formwork_core_model::{
     Expr, ExprLeaf, Json, Lifecycle, Path, PathPattern, ProjectId, Ref, ReplaceOrder, TypeName,
 };
@@ -562,13 +563,7 @@ impl Reader<'_> {
 
 /// Whether a value has a key with which a reference, an embedding or a [`wrapped_value`] value is written.
 fn may_have_leaf(json: &Json) -> bool {
-    match json {
-        Json::Array(items) => items.iter().any(may_have_leaf),
-        Json::Object(members) => members.iter().any(|(key, member)| {
-            matches!(key.as_str(), "$res" | "$gen" | "$embed" | "$value") || may_have_leaf(member)
-        }),
-        _ => false,
-    }
+    any_member(json, &|key, _| matches!(key, "$res" | "$gen" | "$embed" | "$value"))
 }
 
 /// Reads a `$value` wrapper with its visibility and strategy; `None` if the members are plain data.

@@ -1,6 +1,7 @@
 //! The form in which the arguments and values of a lookup leave the server: without secrets, and as nothing but data.
 
 use super::failed;
+use formwork_core_model::json::{any_member, any_string};
 use formwork_core_model::reserved::{SECRET_PLACEHOLDER, UNKNOWN_PLACEHOLDER};
 use formwork_core_model::{Expr, ExprLeaf, Json, Part, Stored, StoredLeaf, Tree};
 use formwork_forma_model::references::has_frame;
@@ -74,14 +75,7 @@ pub(super) fn complete_lookup(asked: Lookup, values: &Stored) -> Result<Lookup, 
 /// Whether an escaped value has a key or a string that a forma would read as a reference or a secret.
 fn imitates_reference(value: &Json) -> bool {
     let is_reserved = |key: &str| key.strip_prefix('$').is_some_and(|key| RESERVED_KEYS.contains(&key));
-    match value {
-        Json::String(text) => has_frame(text),
-        Json::Array(items) => items.iter().any(imitates_reference),
-        Json::Object(members) => members
-            .iter()
-            .any(|(key, member)| is_reserved(key) || has_frame(key) || imitates_reference(member)),
-        Json::Null | Json::Bool(_) | Json::Number(_) => false,
-    }
+    any_string(value, &has_frame) || any_member(value, &|key, _| is_reserved(key) || has_frame(key))
 }
 
 /// Converts a tree to JSON with escaped keys. `leaf` converts its references and secrets.

@@ -3,6 +3,7 @@
 //! A variable can reach a secret in a form that cannot be recognised, such as base64. So where a source has any secret,
 //! a variable is shown only if it occurs in no secret, and is plainly visible in a label or a public value.
 
+use formwork_core_model::json::{any_member, any_part};
 use formwork_core_model::{
     Catalog, Desired, Expr, ExprLeaf, Json, Part, Path, ResourceDesired, Secret, as_text, mask,
 };
@@ -177,22 +178,16 @@ fn is_public(value: &Expr, test: &dyn Fn(&str) -> bool) -> bool {
 
 /// Whether a key or a scalar passes a test.
 fn any_text(value: &Json, test: &dyn Fn(&str) -> bool) -> bool {
-    match value {
-        Json::Object(members) => members.iter().any(|(key, member)| test(key) || any_text(member, test)),
-        Json::Array(items) => items.iter().any(|item| any_text(item, test)),
-        scalar => any_scalar(scalar, test),
-    }
+    any_member(value, &|key, _| test(key)) || any_scalar(value, test)
 }
 
 /// Whether any scalar in a value, as text, passes a test. Keys and nulls are not tested.
 fn any_scalar(value: &Json, test: &dyn Fn(&str) -> bool) -> bool {
-    match value {
-        Json::Null => false,
+    any_part(value, &|part| match part {
         Json::String(text) => test(text),
-        Json::Array(items) => items.iter().any(|item| any_scalar(item, test)),
-        Json::Object(members) => members.values().any(|member| any_scalar(member, test)),
-        scalar => test(&as_text(scalar)),
-    }
+        Json::Bool(_) | Json::Number(_) => test(&as_text(part)),
+        Json::Null | Json::Array(_) | Json::Object(_) => false,
+    })
 }
 
 #[cfg(test)]

@@ -9,7 +9,7 @@ use formwork_core_model::generator::is_generator;
 use formwork_core_model::reserved::PATCH;
 use formwork_core_model::{
     Amend, Amendment, DriftedProperty, Json, Lifecycle, Metadata, Path, Planned, Row, RowId, Segment, Step,
-    Stored, StoredLeaf, amend, mask, same,
+    Stored, StoredLeaf, amend, has_mask, mask, same,
 };
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -112,7 +112,7 @@ impl PatchMark {
             if has_secret_at(&shown, &value.path) && !value.before.is_null() {
                 value.before = mask();
             }
-            value.sources.take_if(|_| !has_secret(&value.before));
+            value.sources.take_if(|_| !has_mask(&value.before));
         }
         // A patch can take back an earlier one.
         mark.values.retain(|value| value.differs_in(&shown));
@@ -125,7 +125,7 @@ impl PatchMark {
         let Some(object) = &row.current else { return false };
         let ignored = IgnoredChanges::from_metadata(row.declared_metadata());
         let ignored = ignored.map_or_default(|ignored| ignored.paths_in(&object.sent));
-        let secrets = self.values.iter().filter(|value| has_secret(&value.before));
+        let secrets = self.values.iter().filter(|value| has_mask(&value.before));
         secrets.filter(|value| !ignored.iter().any(|path| path.contains(&value.path))).any(|value| {
             let Some(former) = &value.sources else { return guess };
             !(former - &secret_sources(row, &value.path)).is_disjoint(sources)
@@ -253,10 +253,8 @@ impl Earlier {
             .is_some_and(|sent| !sent.is_empty() && (lacks_members || items.starts_with(sent)))
             && !items.starts_with(&answered);
         if !is_reordered {
-            changes.push((
-                path,
-                if extends_sent || has_secret(&before) { before } else { Json::Array(answered) },
-            ));
+            changes
+                .push((path, if extends_sent || has_mask(&before) { before } else { Json::Array(answered) }));
         }
     }
 }
@@ -290,13 +288,5 @@ fn has_secret_at(properties: &Json, path: &Path) -> bool {
             _ => break,
         }
     }
-    has_secret(value)
-}
-
-fn has_secret(masked: &Json) -> bool {
-    match masked {
-        Json::Array(items) => items.iter().any(has_secret),
-        Json::Object(members) => *masked == mask() || members.values().any(has_secret),
-        _ => false,
-    }
+    has_mask(value)
 }

@@ -6,6 +6,7 @@
 use super::{Resolver, descend};
 use crate::change::View;
 use crate::planning::consult::ReferenceValues;
+use formwork_core_model::json::any_part;
 use formwork_core_model::{Action, Json, Ref, RefPath, ResourceKind, digest_of, digests_in};
 use formwork_rules::is_in_id;
 
@@ -70,11 +71,7 @@ impl Resolver<'_, '_> {
 
 /// Whether a value is a part of a document, or of one of its strings.
 fn occurs_in(value: &Json, document: &Json) -> bool {
-    value == document
-        || match document {
-            Json::String(text) => value.as_str().is_some_and(|value| is_in_id(value, text)),
-            Json::Array(items) => items.iter().any(|item| occurs_in(value, item)),
-            Json::Object(members) => members.values().any(|member| occurs_in(value, member)),
-            _ => false,
-        }
+    any_part(document, &|part| {
+        value == part || value.as_str().zip(part.as_str()).is_some_and(|(value, text)| is_in_id(value, text))
+    })
 }
