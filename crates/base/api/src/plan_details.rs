@@ -1,7 +1,8 @@
 //! The parts of a [`PlanResult`](crate::PlanResult) and of its changes.
 
 use crate::{SourcePlace, Time};
-use formwork_model::{Digest, Json, Path, Planned, PlannedLeaf, Segment, Stored, StoredLeaf, Tree};
+use formwork_core_model::escaping::{encoded, escaped, escaped_key};
+use formwork_model::{Digest, Json, Path, Planned, PlannedLeaf, Segment, Stored, StoredLeaf};
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::json;
 use utoipa::ToSchema;
@@ -234,7 +235,7 @@ impl PropertyChange {
     /// Adds the parts of the string at a path of the new value to [`partial_texts`](Self::partial_texts).
     pub fn add_partial_text(&mut self, path: &Path, parts: Json) {
         let encoded = |segment: &Segment| match segment {
-            Segment::Key(name) => Segment::Key(key(name).into()),
+            Segment::Key(name) => Segment::Key(escaped_key(name).into()),
             Segment::Index(_) => segment.clone(),
         };
         self.partial_texts.insert(path.segments().iter().map(encoded).collect::<Path>().pointer(), parts);
@@ -249,32 +250,6 @@ impl PropertyChange {
             ..Self::default()
         }
     }
-}
-
-/// Converts a tree to JSON with escaped keys. `leaf` converts its special leaves, such as secrets and unknown values.
-fn encoded<L>(value: &Tree<L>, leaf: &mut dyn FnMut(&L) -> Json) -> Json {
-    match value {
-        Tree::Plain(value) => escaped(value),
-        Tree::Leaf(value) => leaf(value),
-        Tree::Array(items) => items.iter().map(|item| encoded(item, leaf)).collect(),
-        Tree::Object(members) => {
-            members.iter().map(|(name, member)| (key(name), encoded(member, leaf))).collect()
-        }
-    }
-}
-
-/// A copy of a value with all of its keys [escaped](key).
-fn escaped(value: &Json) -> Json {
-    match value {
-        Json::Array(items) => items.iter().map(escaped).collect(),
-        Json::Object(members) => members.iter().map(|(name, member)| (key(name), escaped(member))).collect(),
-        scalar => scalar.clone(),
-    }
-}
-
-/// Doubles the `$` at the start of a key, so that it cannot be taken for `$secret` or `$unknown`.
-fn key(name: &str) -> String {
-    if name.starts_with('$') { format!("${name}") } else { name.to_owned() }
 }
 
 /// The resources that a plan has not read. It takes their stored state for the live one.

@@ -33,6 +33,7 @@ mod diagnostic;
 mod diagnostic_detail;
 mod duration;
 mod edits;
+pub mod escaping;
 mod expr;
 mod formula;
 pub mod generator;

@@ -1,9 +1,10 @@
 //! The form in which the arguments and values of a lookup leave the server: without secrets, and as nothing but data.
 
 use super::failed;
+use formwork_core_model::escaping::{encoded, escaped, escaped_key};
 use formwork_core_model::json::{any_member, any_string};
 use formwork_core_model::reserved::{SECRET_PLACEHOLDER, UNKNOWN_PLACEHOLDER};
-use formwork_core_model::{Expr, ExprLeaf, Json, Part, Stored, StoredLeaf, Tree};
+use formwork_core_model::{Expr, ExprLeaf, Json, Part, Stored, StoredLeaf};
 use formwork_forma_model::references::has_frame;
 use formwork_forma_model::{Lookup, wire};
 use formwork_planner::ReferenceNames;
@@ -20,7 +21,7 @@ fn secret() -> Json {
 
 /// The values of a lookup with one output, which is known only after the apply.
 pub(super) fn unknown(name: &str) -> serde_json::Map<String, Json> {
-    serde_json::Map::from_iter([(key(name), json!({ UNKNOWN_PLACEHOLDER: 0 }))])
+    serde_json::Map::from_iter([(escaped_key(name), json!({ UNKNOWN_PLACEHOLDER: 0 }))])
 }
 
 /// Whether a declared leaf holds a secret that its masked form would not tell from another.
@@ -36,7 +37,7 @@ pub(super) fn is_masked(leaf: &ExprLeaf) -> bool {
 
 /// The properties of a data source, with references by name.
 pub(super) fn arguments(properties: &Expr) -> Json {
-    encoded(properties, &|leaf| {
+    encoded(properties, &mut |leaf| {
         if is_masked(leaf) {
             return secret();
         }
@@ -51,7 +52,7 @@ pub(super) fn arguments(properties: &Expr) -> Json {
 /// They are too large, or would be taken for references. Whoever controls a provider's answer or an output could
 /// otherwise make the forma send a secret somewhere.
 pub(super) fn complete_lookup(asked: Lookup, values: &Stored) -> Result<Lookup, ControlError> {
-    let values = encoded(values, &|leaf| match leaf {
+    let values = encoded(values, &mut |leaf| match leaf {
         StoredLeaf::Resolved { sent, .. } => escaped(sent),
         StoredLeaf::Sealed { .. } | StoredLeaf::Digest(_) | StoredLeaf::Held { .. } => secret(),
     });
@@ -76,30 +77,4 @@ pub(super) fn complete_lookup(asked: Lookup, values: &Stored) -> Result<Lookup, 
 fn imitates_reference(value: &Json) -> bool {
     let is_reserved = |key: &str| key.strip_prefix('$').is_some_and(|key| RESERVED_KEYS.contains(&key));
     any_string(value, &has_frame) || any_member(value, &|key, _| is_reserved(key) || has_frame(key))
-}
-
-/// Converts a tree to JSON with escaped keys. `leaf` converts its references and secrets.
-fn encoded<L>(value: &Tree<L>, leaf: &dyn Fn(&L) -> Json) -> Json {
-    match value {
-        Tree::Plain(value) => escaped(value),
-        Tree::Leaf(value) => leaf(value),
-        Tree::Array(items) => items.iter().map(|item| encoded(item, leaf)).collect(),
-        Tree::Object(members) => {
-            members.iter().map(|(name, member)| (key(name), encoded(member, leaf))).collect()
-        }
-    }
-}
-
-/// Escapes all keys in a value.
-fn escaped(value: &Json) -> Json {
-    match value {
-        Json::Array(items) => items.iter().map(escaped).collect(),
-        Json::Object(members) => members.iter().map(|(name, member)| (key(name), escaped(member))).collect(),
-        scalar => scalar.clone(),
-    }
-}
-
-/// Doubles the leading `$` of a key, so that data cannot imitate a marker such as `$secret`.
-fn key(name: &str) -> String {
-    if name.starts_with('$') { format!("${name}") } else { name.to_owned() }
 }

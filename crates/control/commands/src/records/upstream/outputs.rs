@@ -5,6 +5,7 @@ use crate::records::stacks::StackDoc;
 use crate::records::stacks::outputs::{
     StackRows, load_stack, public_declaration, refers_to_secret, resolved, row_of, shown,
 };
+use formwork_core_model::escaping::{unescaped, unescaped_key};
 use formwork_core_model::{Expr, Json, Operand, ProjectId, Ref, RefTarget, references_in, same};
 use formwork_forma_model::{Lookup, LookupKind, stack_id};
 use formwork_services::error::ControlError;
@@ -75,20 +76,6 @@ pub(super) fn looked_up_names<'a>(lookup: &'a Lookup, present: &'a PresentOutput
 fn is_marker(value: &Json) -> bool {
     let is_unescaped = |key: &String| key.starts_with('$') && !key.starts_with("$$");
     value.as_object().is_some_and(|members| members.keys().any(is_unescaped))
-}
-
-fn unescaped(value: &Json) -> Json {
-    match value {
-        Json::Array(items) => items.iter().map(unescaped).collect(),
-        Json::Object(members) => {
-            members.iter().map(|(key, member)| (unescaped_key(key).to_owned(), unescaped(member))).collect()
-        }
-        scalar => scalar.clone(),
-    }
-}
-
-fn unescaped_key(key: &str) -> &str {
-    key.strip_prefix('$').unwrap_or(key)
 }
 
 /// The declarations of a stack's outputs, by name; `None` for one that is declared as a secret.
