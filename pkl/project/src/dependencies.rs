@@ -186,7 +186,7 @@ impl ProjectDependencies {
             Some(Resolved::Remote { id, checksum }) => package(id, checksum.as_ref()),
             Some(Resolved::Local { path, .. }) => {
                 let root = self.project()?.directory().ok_or_else(ReadError::no_project)?;
-                Ok(DependencyLocation::Project(Directory(normalise_path(&root.join(path)))))
+                Ok(DependencyLocation::Project(Directory(normal(&root.join(path)))))
             }
             None => Err(lockfile_error::unresolved(&id.project_uri())),
         }
@@ -322,8 +322,8 @@ fn declared_id(declared: &DeclaredDependency) -> Option<PackageId> {
     }
 }
 
-/// A path without `.` and `..`.
-pub(crate) fn normalise_path(path: &std::path::Path) -> PathBuf {
+/// Removes `.` and `..` from an absolute path lexically, without following links.
+pub fn normal(path: &std::path::Path) -> PathBuf {
     let mut normal = PathBuf::new();
     for part in path.components() {
         match part {

@@ -27,7 +27,7 @@ mod version;
 pub use cache::{Cache, Part};
 pub use client::{Client, FetchError, Offline, Rewrite, Rewriting};
 pub use contents::{Contents, MemoryContents};
-pub use dependencies::{ProjectDependencies, WarningSink};
+pub use dependencies::{ProjectDependencies, WarningSink, normal};
 pub use load::{LoadError, load};
 pub use lockfile::{LOCKFILE, Lockfile, LockfileError, Resolved};
 pub use metadata::{Checksums, Dependency, Metadata};

@@ -193,7 +193,7 @@ impl Publisher<'_> {
         match of.lockfile.get(&id.canonical()) {
             Some(Resolved::Remote { id, checksum }) => Ok(dependency(id, checksum.clone())),
             Some(Resolved::Local { path, .. }) => {
-                let root = crate::dependencies::normalise_path(&of.root.join(path));
+                let root = crate::dependencies::normal(&of.root.join(path));
                 self.publish_dependency(of, &root)
             }
             None => Err(PublishError::Unresolved { project: of.root.clone(), id: id.clone() }),

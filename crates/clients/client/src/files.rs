@@ -7,7 +7,9 @@ use formwork_diagnostics::{is_pasted_json_mistake, json_mistake};
 use serde_json::Value;
 use std::fs::File;
 use std::io::{self, Read as _};
-use std::path::{Component, Path, PathBuf};
+use std::path::Path;
+
+pub use pkl_project::normal;
 
 /// Reads a text file of at most `limit` bytes.
 ///
@@ -91,19 +93,4 @@ pub fn is_pipe(path: &Path) -> bool {
 /// A file's extension, in lower case.
 pub fn extension(file: &Path) -> Option<String> {
     Some(file.extension()?.to_str()?.to_ascii_lowercase())
-}
-
-/// Removes `.` and `..` from an absolute path lexically, without following links.
-pub fn normal(path: &Path) -> PathBuf {
-    let mut normal = PathBuf::new();
-    for part in path.components() {
-        match part {
-            Component::CurDir => {}
-            Component::ParentDir => {
-                normal.pop();
-            }
-            part => normal.push(part),
-        }
-    }
-    normal
 }
