@@ -5,6 +5,7 @@
 //! serialised or compared with `==`; a [`Digest`] compares in constant time; [`InstanceKey`] is the
 //! only thing that can make digests, tokens and sealed blobs.
 
+mod checksum;
 mod compare;
 mod digest;
 mod draw;
@@ -21,6 +22,7 @@ mod secret;
 mod text;
 mod wipe;
 
+pub use checksum::sha256_of_stream;
 pub use compare::{AsBytes, constant_time_eq};
 pub use digest::Digest;
 pub use draw::{Draw, SystemDraw};

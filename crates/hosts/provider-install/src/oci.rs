@@ -1,13 +1,13 @@
 //! Mirrors in OCI registries, in OpenTofu's layout: a tag for each version, whose index has a manifest for each platform.
 
 use crate::credentials::Endpoint;
-use crate::hash::{self, OF_ARCHIVE};
+use crate::hash::OF_ARCHIVE;
 use crate::package::{Download, Location, ProviderRelease};
 use crate::web::{self, Response, Web, parsed};
 use crate::{Address, InstallError, platform};
 use formwork_http::header::{HeaderMap, HeaderName, LINK, WWW_AUTHENTICATE};
 use formwork_http::{StatusCode, Url, parse_url};
-use formwork_secret::Secret;
+use formwork_secret::{Secret, sha256_of_stream};
 use semver::Version;
 use serde::Deserialize;
 use std::fmt;
@@ -182,7 +182,7 @@ pub(crate) async fn download(web: &Web, api: &Endpoint, version: &Version) -> Re
     let digest = only(&index.manifests, fits, &tag.url)?;
     let own = at(format!("manifests/sha256:{digest}"))?.accepting(MANIFEST);
     let body = web.document(&own).await?.body;
-    if hash::sha256(body.as_slice()).ok().as_deref() != Some(digest) {
+    if sha256_of_stream(body.as_slice()).ok().as_deref() != Some(digest) {
         return Err(web::invalid(&own.url, "it does not have its digest".to_owned()));
     }
     let Manifest { layers, .. } = parsed(&body, &own.url)?;

@@ -6,6 +6,7 @@ use crate::signature::Signer;
 use crate::web::{self, Web};
 use crate::{Address, InstallError, archive, mirror, oci, registry};
 use formwork_http::Url;
+use formwork_secret::sha256_of_stream;
 use futures_util::future::BoxFuture;
 use semver::Version;
 use std::collections::{BTreeMap, BTreeSet};
@@ -141,7 +142,7 @@ impl ProviderRelease {
                 }
                 Location::Archive(path) => {
                     let file = File::open(path).map_err(InstallError::io("read", path))?;
-                    let sum = hash::sha256(&file).map_err(InstallError::io("read", path))?;
+                    let sum = sha256_of_stream(&file).map_err(InstallError::io("read", path))?;
                     let size = file.metadata().map_err(InstallError::io("read", path))?.len();
                     let files = archive::unzip(BufReader::new(file), size, directory).map_err(unpacking)?;
                     (files, Some(format!("{OF_ARCHIVE}{sum}")), None)
@@ -197,7 +198,7 @@ impl ProviderRelease {
         let package = web::shown(&download.url);
         let failed =
             |error: io::Error| InstallError::Package { package: package.clone(), reason: error.to_string() };
-        let sum = format!("{OF_ARCHIVE}{}", hash::sha256(content.as_slice()).map_err(failed)?);
+        let sum = format!("{OF_ARCHIVE}{}", sha256_of_stream(content.as_slice()).map_err(failed)?);
         self.check_published(&download.published, OF_ARCHIVE, &sum)?;
         let files = archive::unzip(Cursor::new(&content), content.len() as u64, directory).map_err(failed)?;
         Ok((files, Some(sum), Some(download)))
@@ -225,7 +226,7 @@ impl ProviderRelease {
             let path = directory.join(&name);
             sums.insert(
                 name,
-                File::open(&path).and_then(hash::sha256).map_err(InstallError::io("read", &path))?,
+                File::open(&path).and_then(sha256_of_stream).map_err(InstallError::io("read", &path))?,
             );
         }
         let prefix = self.address.file_prefix();

@@ -8,8 +8,8 @@ use crate::records::{Record, RecordStore};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use formwork_model::{CHANGED_SECRETS, Json, OMITTED_SECRETS, Secret, sha256_hex};
+use formwork_secret::sha256_of_stream;
 use serde_json::{Map, json};
-use sha2::{Digest as _, Sha256};
 use std::fs::File;
 use std::io::Read as _;
 
@@ -254,13 +254,5 @@ fn was_secret(prior: &Json) -> bool {
 
 /// The SHA-256 of a file, in hexadecimal. At most [`MAX_DIGESTED_BYTES`] are read.
 fn digest_of(file: &mut File) -> Result<String, Fault> {
-    let mut digest = Sha256::new();
-    let mut chunk = vec![0; 64 << 10];
-    let mut file = file.take(MAX_DIGESTED_BYTES);
-    loop {
-        match file.read(&mut chunk).map_err(|error| Fault::io(&error, "read the file"))? {
-            0 => return Ok(formwork_secret::hex(&digest.finalize())),
-            length => digest.update(&chunk[..length]),
-        }
-    }
+    sha256_of_stream(file.take(MAX_DIGESTED_BYTES)).map_err(|error| Fault::io(&error, "read the file"))
 }

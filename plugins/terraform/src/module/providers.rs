@@ -14,15 +14,14 @@ use crate::secrets::Secrets;
 use formwork_core_model::reserved::{CODE, CONFINED, PROVIDERS};
 use formwork_model::{Json, Secret};
 use formwork_plugin::{HostPaths, ResourcePlugin as _, Scope};
-use formwork_secret::hex;
+use formwork_secret::sha256_of_stream;
 use parking_lot::Mutex;
 use serde::Deserialize;
-use sha2::{Digest as _, Sha256};
 use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, HashMap};
 use std::ffi::OsString;
 use std::fs::File;
-use std::io::{self, Read as _};
+use std::io;
 use std::num::NonZeroU16;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
@@ -69,16 +68,11 @@ struct Installation {
 impl Installation {
     /// Whether a file is still that program. It is hashed only if its size or modification time has changed.
     fn is_at(&mut self, path: &Path) -> io::Result<bool> {
-        let mut file = File::open(path)?;
+        let file = File::open(path)?;
         let found = file.metadata()?;
         let stamp = format!("{}:{}.{}", found.len(), found.mtime(), found.mtime_nsec());
         if stamp != self.stamp {
-            let mut digest = Sha256::new();
-            let mut buffer = vec![0; 1 << 18];
-            while let count @ 1.. = file.read(&mut buffer)? {
-                digest.update(&buffer[..count]);
-            }
-            if hex(&digest.finalize()) != self.sha256 {
+            if sha256_of_stream(file)? != self.sha256 {
                 return Ok(false);
             }
             self.stamp = stamp;

@@ -10,11 +10,11 @@ use formwork_core_model::{Expr, InputFile, PluginHints};
 use formwork_forma::Forma;
 use formwork_hcl::PrivateFile;
 use formwork_plugin::HostPaths;
+use formwork_secret::sha256_of_stream;
 use serde_json::{Map, Value};
-use sha2::{Digest as _, Sha256};
 use std::collections::BTreeSet;
 use std::fs::File;
-use std::io::{BufRead as _, BufReader, Read as _};
+use std::io::Read as _;
 use std::path::{Path, PathBuf};
 
 /// The most bytes that are sent with a forma. In Base64 they leave it a third of a request.
@@ -86,13 +86,7 @@ fn read(path: &Path, own: &HostPaths, limit: usize) -> Option<Vec<u8>> {
 /// The SHA-256 of a regular file, in hex.
 fn checksum(path: &Path) -> Option<String> {
     let length = path.metadata().ok().filter(std::fs::Metadata::is_file)?.len();
-    let mut reader = BufReader::with_capacity(64 << 10, File::open(path).ok()?.take(length));
-    let mut hasher = Sha256::new();
-    while !reader.fill_buf().ok()?.is_empty() {
-        hasher.update(reader.buffer());
-        reader.consume(reader.buffer().len());
-    }
-    Some(formwork_secret::hex(&hasher.finalize()))
+    sha256_of_stream(File::open(path).ok()?.take(length)).ok()
 }
 
 #[cfg(test)]
@@ -115,7 +109,7 @@ mod tests {
 
         assert_eq!(read(&at("app.zip"), &own, 4), Some(b"four".to_vec()));
         assert_eq!(read(&at("app.zip"), &own, 3), None);
-        assert_eq!(checksum(&at("app.zip")), Some(formwork_secret::hex(&Sha256::digest("four"))));
+        assert_eq!(checksum(&at("app.zip")), Some(formwork_model::sha256_hex(b"four")));
         for name in ["", "missing", "data/state", "link.zip", ".aws/config", ".env"] {
             assert_eq!(read(&at(name), &own, MAX_BYTES), None, "{name}");
         }

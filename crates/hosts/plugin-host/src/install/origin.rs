@@ -3,12 +3,12 @@
 use super::{SetupError, cannot};
 use crate::installed::{MANIFEST, SCHEMA};
 use crate::{PluginIndex, tree};
-use formwork_secret::hex;
+use formwork_secret::{hex, sha256_of_stream};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 use std::collections::BTreeMap;
 use std::fs::{self, File};
-use std::io::{self, BufRead as _, BufReader};
+use std::io;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
@@ -153,15 +153,5 @@ fn stamp_of(path: &Path) -> io::Result<String> {
 
 /// The SHA-256 of a file, in hex.
 pub(crate) fn sha256_of(path: &Path) -> io::Result<String> {
-    let mut file = BufReader::with_capacity(1 << 18, File::open(path)?);
-    let mut digest = Sha256::new();
-    loop {
-        let chunk = file.fill_buf()?;
-        let length = chunk.len();
-        if length == 0 {
-            return Ok(hex(&digest.finalize()));
-        }
-        digest.update(chunk);
-        file.consume(length);
-    }
+    sha256_of_stream(File::open(path)?)
 }
