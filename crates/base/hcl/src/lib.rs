@@ -39,7 +39,7 @@ pub use private_files::{PrivateFile, ignored_by_git, is_state_or_plan, tracked_b
 pub use remote_states::{ModuleCode, REMOTE_STATE, StateRead, state_reads};
 pub use state_config::{LOCAL_BACKEND, StateConfig, StateLocation, locating_settings};
 pub use syntax::parse_file;
-pub use tokens::{TOO_MANY_TOKENS, has_too_many_tokens};
+pub use tokens::{Step, TOO_MANY_TOKENS, Token, Within, has_too_many_tokens, tokens};
 pub use traversal::path_text;
 pub use types::{Member, Type};
 pub use variable_file::{SplitFile, is_shallow, split_variable_file};

@@ -25,38 +25,48 @@ pub fn has_too_many_tokens(text: &str) -> bool {
 }
 
 /// The kind of text that is open.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Within<'a> {
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Within<'a> {
     /// A body or an object, in which a line ends an expression.
     Lines,
     /// Other brackets, or an interpolation.
     Brackets,
+    /// A string in quotes.
     Quotes,
     /// A heredoc, with the word that ends it.
     Heredoc(&'a str),
 }
 
 /// The effect of a token.
-pub(crate) enum Step<'a> {
+#[derive(Debug)]
+pub enum Step<'a> {
+    /// The start of a bracket, a string, a heredoc or an interpolation.
     Open(Within<'a>),
+    /// The end of one of those. That of a heredoc has the line ends before and after its word.
     Close,
     /// A comment or a line end.
     Gap,
+    /// A number, without its sign.
     Number,
+    /// A name, an escape or any other character.
     Other,
 }
 
 /// A piece of a text.
-pub(crate) struct Token<'a> {
-    pub(crate) text: &'a str,
-    pub(crate) offset: usize,
-    pub(crate) step: Step<'a>,
+#[derive(Debug)]
+pub struct Token<'a> {
+    /// The piece itself.
+    pub text: &'a str,
+    /// Its position, in bytes.
+    pub offset: usize,
+    /// Its effect.
+    pub step: Step<'a>,
     /// The kind of text that is open before it.
-    pub(crate) within: Within<'a>,
+    pub within: Within<'a>,
 }
 
 /// The tokens of a text, which together are the whole text.
-pub(crate) fn tokens(text: &str) -> impl Iterator<Item = Token<'_>> {
+pub fn tokens(text: &str) -> impl Iterator<Item = Token<'_>> {
     let mut open = Vec::new();
     let mut rest = text;
     std::iter::from_fn(move || {

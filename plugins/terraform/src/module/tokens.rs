@@ -1,6 +1,7 @@
 //! Splits a configuration file into tokens, which is enough to edit it in place. Syntax errors are left to `tofu` or
 //! `terraform`.
 
+use formwork_hcl::{Step, Within};
 use std::ops::Range;
 
 /// The class of a token.
@@ -25,34 +26,60 @@ pub(super) struct Token {
     pub(super) last: usize,
 }
 
-/// The syntax between an opening token and its end.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Inside<'t> {
-    Code,
-    Quotes,
-    /// A heredoc with this marker.
-    Heredoc(&'t [u8]),
-}
-
-struct Scanner<'t> {
-    text: &'t [u8],
-    at: usize,
-    tokens: Vec<Token>,
-    /// The indices of the tokens that are not closed yet.
-    open: Vec<(usize, Inside<'t>)>,
-}
-
 /// The tokens of a text in the native syntax.
 pub(super) fn scan(text: &str) -> Vec<Token> {
-    let at = text.len() - text.trim_start_matches('\u{feff}').len();
-    let mut scanner = Scanner { text: text.as_bytes(), at, tokens: Vec::new(), open: Vec::new() };
-    while scanner.at < text.len() {
-        match scanner.open.last().map_or(Inside::Code, |(_, inside)| *inside) {
-            Inside::Code => scanner.read_code(),
-            inside => scanner.read_template(inside),
+    let code = text.trim_start_matches('\u{feff}');
+    let mut tokens = Vec::new();
+    // The indices of the tokens that are not closed yet.
+    let mut open = Vec::new();
+    for piece in formwork_hcl::tokens(code) {
+        let start = text.len() - code.len() + piece.offset;
+        let end = start + piece.text.len();
+        match (piece.step, piece.within) {
+            (Step::Open(_), _) => {
+                open.push(tokens.len());
+                push(&mut tokens, TokenKind::Open, start..end);
+            }
+            (Step::Close, within) => {
+                if let Some(first) = open.pop() {
+                    tokens[first].last = tokens.len();
+                }
+                // The end of a heredoc has the line ends around its word, and the second one ends a statement.
+                let start = start + usize::from(matches!(within, Within::Heredoc(_)));
+                if text[start..end].ends_with('\n') {
+                    push(&mut tokens, TokenKind::Close, start..end - 1);
+                    push(&mut tokens, TokenKind::LineEnd, end - 1..end);
+                } else {
+                    push(&mut tokens, TokenKind::Close, start..end);
+                }
+            }
+            (Step::Gap, _) if piece.text == "\n" => push(&mut tokens, TokenKind::LineEnd, start..end),
+            (Step::Gap, _) | (_, Within::Quotes | Within::Heredoc(_)) => {}
+            (Step::Number | Step::Other, _) => {
+                for (at, byte) in (start..).zip(piece.text.bytes()) {
+                    add_byte(&mut tokens, at, byte);
+                }
+            }
         }
     }
-    scanner.tokens
+    tokens
+}
+
+fn push(tokens: &mut Vec<Token>, kind: TokenKind, span: Range<usize>) {
+    let last = tokens.len();
+    tokens.push(Token { kind, span, last });
+}
+
+/// Adds a byte of code to the word that it continues, or else as a new token unless it is a space.
+fn add_byte(tokens: &mut Vec<Token>, at: usize, byte: u8) {
+    if is_in_word(byte) {
+        match tokens.last_mut() {
+            Some(word) if word.kind == TokenKind::Word && word.span.end == at => word.span.end += 1,
+            _ => push(tokens, TokenKind::Word, at..at + 1),
+        }
+    } else if !matches!(byte, b' ' | b'\t' | b'\r') {
+        push(tokens, TokenKind::Other, at..at + 1);
+    }
 }
 
 /// The indices of a token and of those that follow it in the same brackets, without the nested ones.
@@ -77,71 +104,14 @@ fn is_in_word(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'-') || !byte.is_ascii()
 }
 
-/// The first line, without its end.
-fn line_of(text: &[u8]) -> &[u8] {
-    &text[..text.iter().position(|byte| *byte == b'\n').unwrap_or(text.len())]
-}
+#[cfg(test)]
+mod tests {
+    use super::*;
 
-impl<'t> Scanner<'t> {
-    /// Consumes one token, comment or space outside strings.
-    fn read_code(&mut self) {
-        let text = self.text;
-        let rest = &text[self.at..];
-        match rest {
-            [b'#', ..] | [b'/', b'/', ..] => self.at += line_of(rest).len(),
-            [b'/', b'*', comment @ ..] => {
-                self.at += comment.windows(2).position(|pair| pair == b"*/").unwrap_or(comment.len()) + 4;
-            }
-            [b'<', b'<', after @ ..] => {
-                let marker = line_of(after.strip_prefix(b"-").unwrap_or(after)).trim_ascii();
-                self.begin(line_of(rest).len(), Inside::Heredoc(marker));
-            }
-            [b'"', ..] => self.begin(1, Inside::Quotes),
-            [b'(' | b'[' | b'{', ..] => self.begin(1, Inside::Code),
-            [b')' | b']' | b'}', ..] => self.end(1),
-            [b'\n', ..] => self.push(TokenKind::LineEnd, 1),
-            [b' ' | b'\t' | b'\r', ..] => self.at += 1,
-            _ => match rest.iter().take_while(|byte| is_in_word(**byte)).count() {
-                0 => self.push(TokenKind::Other, 1),
-                length => self.push(TokenKind::Word, length),
-            },
-        }
-    }
-
-    /// Advances in a string or heredoc, up to its end or into an interpolation.
-    fn read_template(&mut self, inside: Inside<'t>) {
-        let text = self.text;
-        let rest = &text[self.at..];
-        if text[..self.at].ends_with(b"\n") && inside == Inside::Heredoc(line_of(rest).trim_ascii()) {
-            self.end(line_of(rest).len());
-            return;
-        }
-        match rest {
-            [b'\\', ..] if inside == Inside::Quotes => self.at += 2,
-            [b'"', ..] if inside == Inside::Quotes => self.end(1),
-            [b'$', b'$', b'{', ..] | [b'%', b'%', b'{', ..] => self.at += 3,
-            [b'$' | b'%', b'{', ..] => self.begin(2, Inside::Code),
-            _ => self.at += 1,
-        }
-    }
-
-    /// Consumes `length` bytes as a token.
-    fn push(&mut self, kind: TokenKind, length: usize) {
-        self.tokens.push(Token { kind, span: self.at..self.at + length, last: self.tokens.len() });
-        self.at += length;
-    }
-
-    /// Consumes an opening token, after which the text has the syntax `inside`.
-    fn begin(&mut self, length: usize, inside: Inside<'t>) {
-        self.open.push((self.tokens.len(), inside));
-        self.push(TokenKind::Open, length);
-    }
-
-    /// Consumes a closing token, and links the innermost open token to it.
-    fn end(&mut self, length: usize) {
-        if let Some((first, _)) = self.open.pop() {
-            self.tokens[first].last = self.tokens.len();
-        }
-        self.push(TokenKind::Close, length);
+    #[test]
+    fn a_heredoc_ends_at_its_word_whatever_space_surrounds_that() {
+        let text = "a = <<E\nx\n\u{a0}E\nb-1 = 2.5";
+        let written: Vec<&str> = scan(text).into_iter().map(|token| &text[token.span]).collect();
+        assert_eq!(written, ["a", "=", "<<E", "\u{a0}E", "\n", "b-1", "=", "2", ".", "5"]);
     }
 }
