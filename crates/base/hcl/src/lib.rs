@@ -31,7 +31,7 @@ pub use dependencies::dependencies;
 pub use hcl;
 pub use interface::{Call, Output, Requirement, Variable};
 pub use left_out::{INCLUDE_FILE, LeftOut, leave_out_private};
-pub use literal::{literal, to_json};
+pub use literal::{literal, literal_text, to_json};
 pub use output_uses::{Steps, steps_of};
 pub use package::{File, Links, Package, is_leftover};
 pub use paths::{NamedPath, lexical};
@@ -41,7 +41,7 @@ pub use state_config::{LOCAL_BACKEND, StateConfig, StateLocation, locating_setti
 pub use syntax::parse_file;
 pub use tokens::{Step, TOO_MANY_TOKENS, Token, Within, has_too_many_tokens, tokens};
 pub use traversal::path_text;
-pub use types::{Member, Type};
+pub use types::{Member, Type, key_name};
 pub use variable_file::{SplitFile, is_shallow, split_variable_file};
 
 /// Why a configuration cannot be read. Strings may come from its files, so a terminal must escape them.

@@ -1,4 +1,4 @@
-//! Converts literals to JSON.
+//! Converts between literals and JSON.
 
 use hcl::edit::expr::Expression as Written;
 use hcl::expr::{BinaryOp, BinaryOperator, Operation, TemplateExpr, UnaryOperator};
@@ -9,6 +9,11 @@ use serde_json::{Map, Value};
 /// The value of an expression, if it is a literal.
 pub fn literal(expression: &Written) -> Option<Value> {
     to_json(expression.clone()).ok()
+}
+
+/// A value as a literal in the native syntax, on one line.
+pub fn literal_text(value: &Value) -> String {
+    value.to_string().replace("${", "$${").replace("%{", "%%{")
 }
 
 /// Converts a literal to JSON.

@@ -100,7 +100,7 @@ fn member(key: &ObjectKey, expression: &Expression) -> Option<Member> {
 }
 
 /// The name that a key of an object spells out.
-pub(crate) fn key_name(key: &ObjectKey) -> Option<&str> {
+pub fn key_name(key: &ObjectKey) -> Option<&str> {
     match key {
         ObjectKey::Ident(name) => Some(name.as_str()),
         ObjectKey::Expression(name) => name.as_str(),

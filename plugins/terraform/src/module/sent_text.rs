@@ -94,7 +94,7 @@ impl SentEdits {
 
 /// A string in the native syntax.
 pub(super) fn quoted(text: &str) -> String {
-    Json::from(text).to_string().replace("${", "$${").replace("%{", "%%{")
+    formwork_hcl::literal_text(&text.into())
 }
 
 #[cfg(test)]

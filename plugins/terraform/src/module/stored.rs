@@ -510,11 +510,8 @@ fn instances<'s>(document: &'s Json, mode: &str) -> Vec<StateObject<'s>> {
         for instance in resource["instances"].as_array().into_iter().flatten() {
             let key = &instance["index_key"];
             // An address quotes a key as HCL does.
-            let key = if key.is_null() {
-                String::new()
-            } else {
-                format!("[{key}]").replace("${", "$${").replace("%{", "%%{")
-            };
+            let key =
+                if key.is_null() { String::new() } else { format!("[{}]", formwork_hcl::literal_text(key)) };
             let address = with_deposed(&format!("{module}.{prefix}{kind}.{name}{key}"), &instance["deposed"]);
             all.push(StateObject { address, resource, instance });
         }

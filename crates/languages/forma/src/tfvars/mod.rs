@@ -156,10 +156,7 @@ fn span(range: std::ops::Range<usize>) -> Span {
 /// The source locations of an expression and its parts.
 fn node(expression: &Written) -> SourceNode {
     let member = |(key, value): (&ObjectKey, &hcl::edit::expr::ObjectValue)| {
-        let name = match key {
-            ObjectKey::Ident(name) => name.as_str(),
-            ObjectKey::Expression(name) => name.as_str()?,
-        };
+        let name = formwork_hcl::key_name(key)?;
         Some((name.into(), SourceNode { key: key.span().map(span), ..node(value.expr()) }))
     };
     let children = match expression {

@@ -53,7 +53,7 @@ impl VariableFile {
                 (": ", value.to_string())
             }
             "yaml" | "yml" | "json" => return self.structured_edits(name, value, amendments),
-            "tfvars" => (" = ", value.to_string().replace("${", "$${").replace("%{", "%%{")),
+            "tfvars" => (" = ", formwork_hcl::literal_text(value)),
             "pkl" => (" = ", data_as_pkl(value)),
             _ => ("=", env_value(&as_text(value))),
         };
