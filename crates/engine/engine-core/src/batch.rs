@@ -33,20 +33,7 @@ pub enum Act {
     /// Call the provider to create, update or delete an object.
     Call(Box<Call>),
     /// Poll the status of an unfinished call.
-    Poll {
-        /// The call to poll.
-        call: CallId,
-        /// The type.
-        type_name: TypeName,
-        /// The target.
-        target: TargetRev,
-        /// The provider's id for the request.
-        request_id: String,
-        /// The call's object, if it is known.
-        native_id: Option<NativeId>,
-        /// The time at which to stop waiting for the answer.
-        deadline: Timestamp,
-    },
+    Poll(PollCall),
     /// Read an object.
     Read(ReadCall),
     /// Ask the provider what an update would change, or read a data source.
@@ -60,14 +47,7 @@ pub enum Act {
     /// Find the changes that the writes have made to other resources' objects.
     ReadSideEffects,
     /// Request a permit to make a call.
-    RequestPermit {
-        /// The step.
-        step: StepId,
-        /// Forward or undo.
-        kind: IntentKind,
-        /// The type to call.
-        type_name: TypeName,
-    },
+    RequestPermit(PermitRequest),
     /// Start a timer.
     SetTimer(Timer),
     /// Stop waiting for a call.
@@ -80,6 +60,23 @@ pub enum Act {
         /// Why it failed.
         failure: Option<Failure>,
     },
+}
+
+/// A request for the status of an unfinished call.
+#[derive(Clone, Debug, PartialEq)]
+pub struct PollCall {
+    /// The call to poll.
+    pub id: CallId,
+    /// The type.
+    pub type_name: TypeName,
+    /// The target.
+    pub target: TargetRev,
+    /// The provider's id for the request.
+    pub request_id: String,
+    /// The call's object, if it is known.
+    pub native_id: Option<NativeId>,
+    /// The time at which to stop waiting for the answer.
+    pub deadline: Timestamp,
 }
 
 /// A request for a permit to make a call.
@@ -287,8 +284,8 @@ impl Batch {
     pub fn take_permit_requests(&mut self) -> Vec<PermitRequest> {
         let mut requests = Vec::new();
         self.then.retain(|act| match act {
-            Act::RequestPermit { step, kind, type_name } => {
-                requests.push(PermitRequest { step: *step, kind: *kind, type_name: type_name.clone() });
+            Act::RequestPermit(request) => {
+                requests.push(request.clone());
                 false
             }
             _ => true,

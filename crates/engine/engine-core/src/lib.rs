@@ -80,8 +80,8 @@ mod wind_down;
 
 pub use answer::NOT_READY;
 pub use batch::{
-    Act, Batch, Call, CallKind, ListParameters, LookupCall, PermitRequest, ReadCall, Records, SecretFill,
-    SecretOutput, SecretPiece, Timer, TimerKey,
+    Act, Batch, Call, CallKind, ListParameters, LookupCall, PermitRequest, PollCall, ReadCall, Records,
+    SecretFill, SecretOutput, SecretPiece, Timer, TimerKey,
 };
 pub use classify::{Class, classify};
 pub use decision::{decision_names, is_decidable, needs_decision, shortest_name};

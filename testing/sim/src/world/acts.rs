@@ -20,8 +20,8 @@ impl World {
         }
         match act {
             Act::Call(call) => self.start_call(at, *call),
-            Act::Poll { call, request_id, deadline, .. } => {
-                self.send(at, Purpose::Call(call), Ask::Poll(request_id), deadline);
+            Act::Poll(poll) => {
+                self.send(at, Purpose::Call(poll.id), Ask::Poll(poll.request_id), poll.deadline);
             }
             Act::Read(read) => {
                 let Some(backend) = Backend::from_type_name(&read.type_name) else { return };
@@ -40,9 +40,9 @@ impl World {
                 self.send(at, Purpose::Find(lookup), Ask::List(backend), deadline);
             }
             Act::FindOwners(query) => self.at(self.now, Happening::Owners(at, query)),
-            Act::RequestPermit { step, kind, .. } => {
+            Act::RequestPermit(request) => {
                 let after = self.weather.permit_after();
-                self.at(self.now.plus(after), Happening::Permit(at, step, kind));
+                self.at(self.now.plus(after), Happening::Permit(at, request.step, request.kind));
             }
             Act::SetTimer(timer) => self.at(timer.at, Happening::Timer(at, timer.key)),
             Act::CancelCall(call) => {

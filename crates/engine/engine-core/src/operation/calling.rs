@@ -6,7 +6,7 @@
 use super::Operation;
 use crate::durable_state::{Phase, TrackKey};
 use crate::live::{Activity, PendingCall};
-use crate::{Act, Answer, CallId, Timer, TimerKey, backoff, unready};
+use crate::{Act, Answer, CallId, PermitRequest, PollCall, Timer, TimerKey, backoff, unready};
 use formwork_core_model::{Attempt, Entry, OpenIntent, Timestamp};
 use std::sync::Arc;
 
@@ -21,13 +21,10 @@ impl Operation {
             return self.abandon(now, key);
         }
         let Some(step) = self.progress.step(key.step) else { return };
-        let act = Act::RequestPermit {
-            step: step.id,
-            kind: self.progress.kind(key),
-            type_name: step.type_name.clone(),
-        };
+        let request =
+            PermitRequest { step: step.id, kind: self.progress.kind(key), type_name: step.type_name.clone() };
         self.live.set(&self.progress, now, key, Activity::Permit(Box::new(pending_call)));
-        self.out.then.push(act);
+        self.out.then.push(Act::RequestPermit(request));
     }
 
     /// Starts the call that was waiting for this permit, if it still is.
@@ -145,8 +142,8 @@ impl Operation {
         let Some(intent) = self.progress.intent(key) else { return };
         let timeout =
             self.progress.called_capabilities(key).map_or(0, |capabilities| capabilities.timeout_millis);
-        let act = Act::Poll {
-            call: CallId { step: key.step, kind: self.progress.kind(key), attempt },
+        let poll = PollCall {
+            id: CallId { step: key.step, kind: self.progress.kind(key), attempt },
             type_name: intent.type_name.clone(),
             target: intent.target.clone(),
             request_id,
@@ -154,7 +151,7 @@ impl Operation {
             deadline: now.plus(timeout),
         };
         self.live.set(&self.progress, now, key, Activity::Polling);
-        self.out.then.push(act);
+        self.out.then.push(Act::Poll(poll));
     }
 
     /// Journals a call as accepted under `request_id`, with a new polling deadline, and polls it at once.

@@ -43,7 +43,7 @@ use formwork_core_model::{
     Planned, RowId, Secret, SecretSlots, SlotId, Step, StepId, Stored, TargetName, Timestamp, TypeName,
 };
 use formwork_engine_core::{
-    Answer, Call, CallId, CallKind, ReadAnswer, ReadCall, SecretFill, SecretPiece, is_in_scope,
+    Answer, Call, CallKind, PollCall, ReadAnswer, ReadCall, SecretFill, SecretPiece, is_in_scope,
 };
 use formwork_plugin::{
     CallContext, CreateRequest, DeleteReplacedRequest, DeleteRequest, OperationErrorCode, PluginError,
@@ -80,18 +80,6 @@ pub(crate) struct Calls {
     pub(crate) limits: FetchedLimits,
     /// Set when the operation is dropped. A call that has not been sent by then must not be sent.
     pub(crate) closed: AtomicBool,
-}
-
-/// A request for the status of an unfinished call.
-pub(crate) struct Poll {
-    pub(crate) call: CallId,
-    pub(crate) row: Option<RowId>,
-    pub(crate) type_name: TypeName,
-    pub(crate) location: TargetLocation,
-    pub(crate) request_id: String,
-    /// The object that the call acts on, if known.
-    pub(crate) native_id: Option<NativeId>,
-    pub(crate) deadline: Timestamp,
 }
 
 impl Calls {
@@ -267,15 +255,17 @@ impl Calls {
     /// [`CallNotMade`]: the polled call may still be running.
     pub(crate) async fn prepare_poll(
         &self,
-        poll: Poll,
+        poll: PollCall,
+        row: Option<RowId>,
+        location: &TargetLocation,
         places: SecretPlaces,
     ) -> Result<Prepared, CallNotMade> {
-        let Poll { call, row, type_name, location, request_id, native_id, deadline } = poll;
+        let PollCall { id: call, type_name, request_id, native_id, deadline, .. } = poll;
         let plugin = self.shared.registry.require(&type_name).map_err(CallNotMade::Unasked)?;
-        let config = self.config(&location).await.map_err(CallNotMade::Unasked)?;
+        let config = self.config(location).await.map_err(CallNotMade::Unasked)?;
         // A receipt is read without the target.
         if !plugin.abilities(&type_name).receipts {
-            self.ensure_expected_place_to_poll(&location, &config).await?;
+            self.ensure_expected_place_to_poll(location, &config).await?;
         }
         let target_config = config.for_plugin(&*plugin);
         let context = CallContext { step: Some(call.step), attempt: call.attempt, ..self.context(deadline) };

@@ -3,10 +3,10 @@
 //! The [`Operation`] is a state machine without I/O. The driver feeds it inputs, commits the resulting batch of
 //! records, and starts the batch's actions.
 
+use crate::calls::Calls;
 use crate::calls::lookup::OwnedIds;
 use crate::calls::place::PlaceChecks;
 use crate::calls::receipts::{OpenCall, Receipts, StopMode};
-use crate::calls::{Calls, Poll};
 use crate::concurrency::Requester;
 use crate::log;
 use crate::owners::{Asker, OwnerSearch, SideEffects, SurvivingObjects};
@@ -423,7 +423,7 @@ impl Driver {
                 Act::SetTimer(timer) => self.work.set_timer(&timer),
                 // No new query starts during shutdown; recovery starts it later. A call whose intent is durable is
                 // still made, because skipping it would look like an unknown outcome.
-                Act::Poll { .. }
+                Act::Poll(_)
                 | Act::Read(_)
                 | Act::Ask(_)
                 | Act::Find(_)
@@ -445,21 +445,10 @@ impl Driver {
                     });
                     self.work.call(*call, fence, row, location, sources, check);
                 }
-                Act::Poll { call, type_name, target, request_id, native_id, deadline } => {
-                    let location = self.locate_for_step(call.step, &target);
-                    let row = row_of(&self.operation, &self.plan, call.step);
-                    self.work.poll(
-                        Poll {
-                            call,
-                            row: row.map(|row| row.id.clone()),
-                            type_name,
-                            location,
-                            request_id,
-                            native_id,
-                            deadline,
-                        },
-                        row,
-                    );
+                Act::Poll(poll) => {
+                    let location = self.locate_for_step(poll.id.step, &poll.target);
+                    let row = row_of(&self.operation, &self.plan, poll.id.step);
+                    self.work.poll(poll, row, location);
                 }
                 Act::Read(read) => {
                     let location = self.locate_for_step(read.step, &read.target);
@@ -490,7 +479,7 @@ impl Driver {
                 }
                 Act::ReadSideEffects => self.work.read_side_effects(self.side_effects.find(&self.operation)),
                 // Permit requests were removed from the batch before the commit.
-                Act::RequestPermit { .. } => {}
+                Act::RequestPermit(_) => {}
             }
         }
         Ok(())

@@ -7,11 +7,11 @@
 //! namespace for the rate limit. A write that has passed both gets a permit; the operation then journals the call's
 //! intent, and only then is the call made.
 
+use crate::calls::Calls;
 use crate::calls::answer::{CallNotMade, Remarks};
 use crate::calls::lookup::{OwnedIds, find};
 use crate::calls::rate::Share;
 use crate::calls::read_back::ReadBack;
-use crate::calls::{Calls, Poll};
 use crate::concurrency::{CallDescriptor, CallOutcome, Gate, Purpose, Requester, Turn};
 use crate::log;
 use crate::owners::OwnerSearch;
@@ -30,7 +30,7 @@ use formwork_core_model::{
 };
 use formwork_engine_core::{
     Answer, AskAnswer, AskCall, Call, CallId, Input, LookupCall, LookupResult, Operation, OwnerQuery,
-    PermitRequest, ReadAnswer, ReadCall, Timer, TimerKey,
+    PermitRequest, PollCall, ReadAnswer, ReadCall, Timer, TimerKey,
 };
 use formwork_plugin::ResourcePlugin;
 use futures_util::FutureExt as _;
@@ -145,7 +145,9 @@ enum QueuedCall {
         asked_at: Timestamp,
     },
     Poll {
-        poll: Poll,
+        poll: PollCall,
+        row: Option<RowId>,
+        location: TargetLocation,
         places: SecretPlaces,
         read_back: Option<Box<ReadBack>>,
         asked_at: Timestamp,
@@ -167,7 +169,7 @@ impl QueuedCall {
             Self::Permit(request) => request.step,
             Self::Read { call, .. } => call.step,
             Self::Ask { call, .. } => call.step,
-            Self::Poll { poll, .. } => poll.call.step,
+            Self::Poll { poll, .. } => poll.id.step,
         }
     }
 
@@ -392,10 +394,12 @@ impl Work {
     }
 
     /// Queues a poll.
-    pub(crate) fn poll(&mut self, poll: Poll, row: Option<&Row>) {
+    pub(crate) fn poll(&mut self, poll: PollCall, row: Option<&Row>, location: TargetLocation) {
         let asked_at = self.calls.shared.clock.now();
         let read_back = row.and_then(|row| ReadBack::from_row(row, &self.calls)).map(Box::new);
-        self.enqueue(QueuedCall::Poll { poll, places: self.places_of(row), read_back, asked_at });
+        let places = self.places_of(row);
+        let row = row.map(|row| row.id.clone());
+        self.enqueue(QueuedCall::Poll { poll, row, location, places, read_back, asked_at });
     }
 
     /// Sets a timer, which yields [`Input::TimerDue`].
@@ -491,7 +495,7 @@ impl Work {
         let namespace = plugin.namespace().to_owned();
         // A poll reuses the turn that its write has kept.
         if let QueuedCall::Poll { poll, .. } = &queued
-            && let Some(turn) = self.writes.remove(&WriteKey::new(poll.call.step, poll.call.kind))
+            && let Some(turn) = self.writes.remove(&WriteKey::new(poll.id.step, poll.id.kind))
         {
             self.admit(namespace, queued, turn);
             return;
@@ -630,12 +634,12 @@ impl Work {
                     TaskOutput::Input(Input::AskDone { step, answer })
                 });
             }
-            QueuedCall::Poll { mut poll, places, read_back, asked_at } => {
+            QueuedCall::Poll { mut poll, row, location, places, read_back, asked_at } => {
                 poll.deadline = self.postponed(poll.deadline, asked_at);
                 let calls = Arc::clone(&self.calls);
-                let call = poll.call;
+                let call = poll.id;
                 self.spawn(TaskKind::Call(call), async move {
-                    let answer = match calls.prepare_poll(poll, places).await {
+                    let answer = match calls.prepare_poll(poll, row, &location, places).await {
                         Ok(prepared) => calls.make(prepared, read_back.map(|boxed| *boxed)).await,
                         Err(not_made) => (not_made.into(), Remarks::default()),
                     };

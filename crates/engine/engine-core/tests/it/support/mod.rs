@@ -14,7 +14,8 @@ use formwork_core_model::{
     WriteOnlyRule, fingerprint,
 };
 use formwork_engine_core::{
-    Act, Batch, CallId, Input, Limits, Opening, Operation, OperationSpec, OtherOwner, OwnerQuery, fold,
+    Act, Batch, CallId, Input, Limits, Opening, Operation, OperationSpec, OtherOwner, OwnerQuery,
+    PermitRequest, PollCall, fold,
 };
 use indexmap::IndexMap;
 use serde_json::json;
@@ -433,14 +434,16 @@ impl Run {
 
     fn act(&mut self, act: Act) {
         match act {
-            Act::RequestPermit { step, kind, .. } => self.later(0, Input::PermitGranted { step, kind }),
+            Act::RequestPermit(PermitRequest { step, kind, .. }) => {
+                self.later(0, Input::PermitGranted { step, kind })
+            }
             Act::Call(call) => {
                 self.calls.insert(call.id);
                 if let Some(answer) = self.provider.call(&call, self.now) {
                     self.later(10, Input::Answered { call: call.id, answer });
                 }
             }
-            Act::Poll { call, request_id, .. } => {
+            Act::Poll(PollCall { id: call, request_id, .. }) => {
                 let answer = self.provider.poll(&request_id);
                 self.later(10, Input::Answered { call, answer });
             }
