@@ -63,6 +63,13 @@ pub struct CommandStatus {
     pub provenance: Option<crate::Provenance>,
 }
 
+impl CommandStatus {
+    /// Whether all of the request was done.
+    pub fn is_success(&self) -> bool {
+        self.state == "Success"
+    }
+}
+
 /// The change to one resource, or to one object of a Terraform root or module call, and its state.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]

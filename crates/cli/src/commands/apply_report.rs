@@ -1,7 +1,6 @@
 //! The end of an apply or a destroy: its document for a machine and, for several formae, the outcome of each stack.
 
 use super::answer::exit_code;
-use super::command_status::Outcomes;
 use crate::args::{Consumer, FormaOutput};
 use crate::error::CommandError;
 use crate::exit::Exit;
@@ -9,6 +8,7 @@ use crate::session::Session;
 use crate::ui::plan_stacks::{self, StackLine};
 use crate::ui::style::Styles;
 use crate::ui::{self, machine, say};
+use formwork_api::CommandStatus;
 use formwork_api::view::Plan;
 use formwork_core_model::ErrorCode;
 use owo_colors::OwoColorize as _;
@@ -185,12 +185,11 @@ impl ApplyReport {
     }
 
     /// Records the outcomes of the last plan's operation, and returns its exit code.
-    pub(super) fn settle(&mut self, session: &Session, outcomes: &Outcomes) -> Exit {
-        if outcomes.is_success() {
+    pub(super) fn settle(&mut self, session: &Session, command: &CommandStatus) -> Exit {
+        if command.is_success() {
             self.succeed();
             return Exit::Done;
         }
-        let command = &outcomes.command;
         let shortfall = command.error.as_ref().and_then(|error| ErrorCode::parse(&error.code)?.shortfall());
         if let Some(line) = shortfall {
             say(format_args!("{line}"));

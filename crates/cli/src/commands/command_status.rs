@@ -7,21 +7,9 @@ use formwork_api::view::decode;
 use formwork_api::{Client, CommandStatus, CommandStatuses, TransportError};
 use serde_json::Value;
 
-/// The record of outcomes of a command that has ended.
-pub(super) struct Outcomes {
-    pub(super) command: CommandStatus,
-}
-
-impl Outcomes {
-    pub(super) async fn fetch(session: &Session, id: &str) -> Result<Self, CommandError> {
-        let found = fetch(session, id).await?;
-        Ok(Self { command: single_command(&found)? })
-    }
-
-    /// Whether all of the request was done.
-    pub(super) fn is_success(&self) -> bool {
-        self.command.state == "Success"
-    }
+/// Fetches and decodes the outcomes of a command.
+pub(super) async fn fetch_outcomes(session: &Session, id: &str) -> Result<CommandStatus, CommandError> {
+    single_command(&fetch(session, id).await?)
 }
 
 /// Fetches a command with the state of each resource. The response is a one-element list.

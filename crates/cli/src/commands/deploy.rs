@@ -1,7 +1,7 @@
 //! Deploys and deletes formations: starts the operation, follows it and prints the result.
 
 use super::answer::{exit_code, read_json};
-use super::command_status::Outcomes;
+use super::command_status::fetch_outcomes;
 use super::formation::{force_query, path, take_over_query};
 use super::request::{Body, json_flag, required_template, template};
 use super::template_values::formation_parameters;
@@ -20,7 +20,8 @@ use crate::ui::text::{self, shell_word};
 use crate::ui::{json, say};
 use formwork_api::view::{Outcome, decode};
 use formwork_api::{
-    ApiError, Client, DeleteResult, ErrorDetail, HttpMethod, OperationAccepted, StreamItem, TransportError,
+    ApiError, Client, CommandStatus, DeleteResult, ErrorDetail, HttpMethod, OperationAccepted, StreamItem,
+    TransportError,
 };
 use formwork_client::session::{Involvement, Planned};
 use formwork_core_model::restore::restored_apply;
@@ -148,7 +149,7 @@ async fn follow_deploy(
     }
     let outcome: Outcome = decode(&payload)?;
     let has_failed = outcome.failed();
-    let error = outcome.error.or_else(|| outcomes.command.error.clone()).unwrap_or_else(unknown_error);
+    let error = outcome.error.or_else(|| outcomes.error.clone()).unwrap_or_else(unknown_error);
     if !has_failed {
         // A deploy that succeeded still exits with 1 if it could not delete a resource that the template has dropped.
         say(format_args!("{command}: {}: {}", clean(&error.code), text::lines(&error.message)));
@@ -164,7 +165,7 @@ async fn follow_deploy(
         clean(&error.code),
         text::lines(&error.message)
     ));
-    Ok(exit_code(session, &outcomes.command))
+    Ok(exit_code(session, &outcomes))
 }
 
 /// The placeholder for a failure that recorded no error.
@@ -265,11 +266,11 @@ pub(crate) async fn delete(session: &Session, arguments: &DeleteFormation) -> Re
         return Ok(Exit::Interrupted);
     };
     if outcomes.is_success() {
-        json::print(&json!(DeleteResult { success: true, error: outcomes.command.error }))?;
+        json::print(&json!(DeleteResult { success: true, error: outcomes.error }))?;
         return Ok(Exit::Done);
     }
     // Report a failed delete with the same error as the blocking route.
-    let body = outcomes.command.error.unwrap_or_else(unknown_error);
+    let body = outcomes.error.unwrap_or_else(unknown_error);
     let canceled = body.code == "CANCELED" && session.was_interrupted();
     let refused = CommandError::Api { error: Box::new(ApiError { status: 409, body }), source_text: None };
     if canceled {
@@ -307,7 +308,7 @@ pub(super) async fn follow_to_end(
     operation: &str,
     next: Option<NextStep<'_>>,
     stacks: &[String],
-) -> Result<Option<Outcomes>, CommandError> {
+) -> Result<Option<CommandStatus>, CommandError> {
     let involvement = if next.is_some() { Involvement::Started } else { Involvement::Watches };
     let mut progress = Progress::new(session.progress());
     // An event has only the id of its stack, which depends on the project.
@@ -334,7 +335,7 @@ async fn follow_formation(
     session: &Session,
     operation: &str,
     next: &str,
-) -> Result<Option<Outcomes>, CommandError> {
+) -> Result<Option<CommandStatus>, CommandError> {
     let progress = Progress::new(session.progress()).without_own_failures();
     follow_with(progress, session, operation, Involvement::Started, Some(NextStep::Command(next))).await
 }
@@ -346,7 +347,7 @@ async fn follow_with(
     operation: &str,
     involvement: Involvement,
     next: Option<NextStep<'_>>,
-) -> Result<Option<Outcomes>, CommandError> {
+) -> Result<Option<CommandStatus>, CommandError> {
     let _phase = activity::enter(Phase::Applying);
     session.set_started((involvement == Involvement::Started).then_some(operation));
     progress.set_local(session.address().is_none());
@@ -416,11 +417,11 @@ async fn follow_with(
             Some(StreamItem::Waiting(waiting)) => progress.waiting(&waiting),
             Some(StreamItem::End(end)) => {
                 session.set_started(None);
-                let outcomes = Box::pin(Outcomes::fetch(session, operation)).await?;
+                let outcomes = Box::pin(fetch_outcomes(session, operation)).await?;
                 if outcomes.is_success() && session.was_interrupted() && !is_signal_spent {
                     progress.note("too late to cancel: every step had started, and all changes are made");
                 }
-                let counts = &outcomes.command.resource_counts;
+                let counts = &outcomes.resource_counts;
                 progress.end(&Ending::Over { end: &end, is_success: outcomes.is_success(), counts, next });
                 return Ok(Some(outcomes));
             }

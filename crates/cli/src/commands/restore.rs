@@ -2,13 +2,13 @@
 
 use super::answer::read_as;
 use super::apply_report::ApplyReport;
-use super::command_status::Outcomes;
+use super::command_status::fetch_outcomes;
 use super::{deploy, unfinished_rotation};
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::session::{Session, Stopping};
 use crate::ui::{self, hint, say};
-use formwork_api::{Client, Operation, OperationDetails, RestoreReport};
+use formwork_api::{Client, CommandStatus, Operation, OperationDetails, RestoreReport};
 use formwork_client::session::Involvement;
 use formwork_core_model::OperationStatus;
 use formwork_core_model::restore::restore_id;
@@ -23,7 +23,7 @@ const BACKOFF: Backoff = Backoff::from_millis(20, 1_000);
 pub(super) async fn fetch_ended(
     session: &Session,
     id: &str,
-    outcomes: &mut Outcomes,
+    outcomes: &mut CommandStatus,
     is_machine: bool,
     report: &mut ApplyReport,
 ) -> Result<Option<Operation>, CommandError> {
@@ -45,7 +45,7 @@ pub(super) async fn fetch_ended(
 async fn follow(
     session: &Session,
     apply: &str,
-    outcomes: &mut Outcomes,
+    outcomes: &mut CommandStatus,
     document: Option<&mut Value>,
 ) -> Result<Option<Exit>, CommandError> {
     let Some(mut report) = report_of(session, apply).await? else { return Ok(None) };
@@ -71,7 +71,7 @@ async fn follow(
             return Ok(Some(exit));
         }
         report = report_of(session, apply).await?.unwrap_or(report);
-        *outcomes = Outcomes::fetch(session, apply).await?;
+        *outcomes = fetch_outcomes(session, apply).await?;
     }
     if let Some(document) = document {
         document["restore"] = json!(report);

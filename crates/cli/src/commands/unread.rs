@@ -1,6 +1,6 @@
 //! Chooses the exit code of a command that could not read everything that it checks.
 
-use super::command_status::Outcomes;
+use super::command_status::fetch_outcomes;
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::session::Session;
@@ -57,8 +57,8 @@ impl Gaps {
     pub(super) async fn report_busy(self, session: &Session, what: &str, busy: &[String]) {
         if self.exit() == Some(Exit::Conflict) {
             for id in session.interrupted().await.unwrap_or_default() {
-                let Ok(found) = Box::pin(Outcomes::fetch(session, id.as_str())).await else { continue };
-                if busy.iter().any(|stack| found.command.stack_states.contains_key(stack)) {
+                let Ok(found) = Box::pin(fetch_outcomes(session, id.as_str())).await else { continue };
+                if busy.iter().any(|stack| found.stack_states.contains_key(stack)) {
                     let advice = format!("repeat its command, or run `{} cancel {id}`", hint::program());
                     return say_incomplete(
                         what,

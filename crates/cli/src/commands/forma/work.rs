@@ -656,7 +656,7 @@ impl<'a> PlanWorkflow<'a> {
             crate::commands::command::print_detailed(session, operation).await?;
         }
         // An operation comes with its whole plan and all its events, so fetch it only if some of it is needed.
-        if outcomes.command.error.is_none()
+        if outcomes.error.is_none()
             && outcomes.is_success()
             && !machine
             && !matches!(self.route, Route::Formation(_))
