@@ -574,6 +574,11 @@ impl Plan {
         PlanHash(hasher.0.finalize().into())
     }
 
+    /// The stack with this id.
+    pub fn stack(&self, id: &StackId) -> Option<&PlannedStack> {
+        self.stacks.iter().find(|stack| stack.id == *id)
+    }
+
     /// The step with this id.
     pub fn step(&self, id: StepId) -> Option<&Step> {
         self.steps.get(id.index())

@@ -200,7 +200,7 @@ fn record_outcome(doc: &mut FormationDoc, id: &StackId, pending: PendingDeploy, 
 
 /// Recomputes the outputs and metadata after a successful deploy.
 fn update_outputs(doc: &mut FormationDoc, id: &StackId, ending: &Ending<'_>) {
-    let Some(stack) = ending.plan.stacks.iter().find(|stack| stack.id == *id) else { return };
+    let Some(stack) = ending.plan.stack(id) else { return };
     let (outputs, metadata) = resolve_outputs(stack, ending.rows);
     let outputs = outputs.into_iter().map(|(name, value)| (name.to_string(), value));
     doc.outputs = Some(Json::Object(outputs.collect()));

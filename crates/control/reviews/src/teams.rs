@@ -27,7 +27,7 @@ pub(crate) fn separable_stacks(planned: &PlannedForma) -> BTreeSet<String> {
         if is_target_stack(&step.stack) && changes_state(step) && step.action != Action::Create {
             return BTreeSet::new();
         }
-        let own = plan.stacks.iter().find(|stack| stack.id == step.stack).map(|stack| &*stack.key.name);
+        let own = plan.stack(&step.stack).map(|stack| &*stack.key.name);
         for source in sources_of_secrets(step).iter().filter(|source| Some(source.as_str()) != own) {
             stacks.remove(source);
         }

@@ -78,7 +78,7 @@ pub fn changes(plan: &Plan) {
     }
     let withheld = withheld_reasons(&plan.steps);
     for step in plan.steps.iter().filter(|step| step.action != Action::NoOp) {
-        let stack = plan.stacks.iter().find(|stack| stack.id == step.stack).map(|stack| &*stack.key.name);
+        let stack = plan.stack(&step.stack).map(|stack| &*stack.key.name);
         let earlier: Vec<u32> = step.after_steps.iter().map(|id| id.0).collect();
         tracing::debug!(
             target: "formwork::plan",

@@ -7,7 +7,7 @@ use formwork_core_model::{IntentKind, Json, Lookup, OpenIntent, Plan, Row, Step}
 
 /// The names of a step's resource, shortest first: `LABEL`, `STACK/LABEL` and `STACK/TYPE/LABEL`.
 pub fn decision_names(plan: &Plan, step: &Step) -> [String; 3] {
-    let stack = plan.stacks.iter().find(|stack| stack.id == step.stack);
+    let stack = plan.stack(&step.stack);
     let stack = stack.map_or(step.stack.as_str(), |stack| &*stack.key.name);
     let type_name = &step.type_name;
     let label = &step.label;

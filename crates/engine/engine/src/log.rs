@@ -88,5 +88,5 @@ pub(crate) fn events(plan: &Plan, events: &[Event]) {
 }
 
 fn stack_name<'a>(plan: &'a Plan, id: &'a StackId) -> &'a str {
-    plan.stacks.iter().find(|stack| stack.id == *id).map_or(id.as_str(), |stack| &*stack.key.name)
+    plan.stack(id).map_or(id.as_str(), |stack| &*stack.key.name)
 }

@@ -145,7 +145,7 @@ pub(crate) fn forma(
 fn forma_plan(mut planned: control::PlannedForma) -> wire::PlanResult {
     let changes = std::mem::take(&mut planned.changes);
     let with_stack = |found: control::PlanChange| {
-        let stack = planned.plan.stacks.iter().find(|stack| stack.id == found.stack);
+        let stack = planned.plan.stack(&found.stack);
         wire::PlanChange { stack: stack.map(|stack| stack.key.name.to_string()), ..change(found) }
     };
     let restores = planned.plan.restore == Some(RestoreRole::Apply);
@@ -186,7 +186,7 @@ fn hooks(plan: &Plan) -> Vec<wire::PlannedHook> {
     let mut views = Vec::new();
     let mut add = |step: &Step, hooks: &[Hook], on_failure: bool| {
         for hook in hooks {
-            let stack = plan.stacks.iter().find(|stack| stack.id == step.stack);
+            let stack = plan.stack(&step.stack);
             views.push(wire::PlannedHook {
                 event: hook.event.clone(),
                 kind: hook.kind.clone(),

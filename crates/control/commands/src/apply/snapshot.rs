@@ -102,7 +102,7 @@ impl<'a> SnapshotBuilder<'a> {
         let is_cleanup = |step: &&Step| matches!(step.action, Action::Cleanup { .. });
         let main = steps.iter().copied().rfind(|step| !is_cleanup(step)).unwrap_or(steps[0]);
         let row = main.row.existing().and_then(|id| self.rows.get(id).copied());
-        let stack = plan.stacks.iter().find(|stack| stack.id == main.stack);
+        let stack = plan.stack(&main.stack);
         let actions = actions(plan, steps);
         let sent = steps.iter().rev().find_map(|step| step.after.as_ref());
         let references = steps.iter().flat_map(|step| &step.references);

@@ -30,7 +30,7 @@ impl<'a> InnerReplacements<'a> {
         let mut updates = Vec::new();
         for step in &plan.steps {
             if replaced_in_group(step).next().is_some()
-                && let Some(row) = input.rows.iter().find(|row| Some(&row.id) == step.row.existing())
+                && let Some(row) = step.row_in(&input.rows)
                 && let Some(object) = &row.current
             {
                 let live =

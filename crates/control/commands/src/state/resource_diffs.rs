@@ -227,8 +227,7 @@ impl Comparison<'_> {
         // A change that does nothing names no step.
         let named = change.details.steps.first().and_then(|id| self.plan.step(*id));
         let step = named.or_else(|| self.drifted.iter().copied().find(is_for_change))?;
-        let stack =
-            self.plan.stacks.iter().find(|stack| stack.id == step.stack && !is_target_stack(&stack.id))?;
+        let stack = self.plan.stack(&step.stack).filter(|stack| !is_target_stack(&stack.id))?;
         let id = step.row.existing()?;
         let replaced_by: Vec<Path> = if change.action == "replace" {
             let properties = change.details.properties.iter().flatten();

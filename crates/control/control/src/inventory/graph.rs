@@ -204,7 +204,7 @@ fn graph(plan: &Plan) -> FormaGraph {
 }
 
 fn node(plan: &Plan, step: &Step) -> FormaNode {
-    let stack = plan.stacks.iter().find(|stack| stack.id == step.stack && !is_target_stack(&stack.id));
+    let stack = plan.stack(&step.stack).filter(|stack| !is_target_stack(&stack.id));
     FormaNode {
         stack: stack.map_or_default(|stack| stack.key.name.to_string()),
         type_name: step.type_name.to_string(),

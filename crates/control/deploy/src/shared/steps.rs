@@ -13,7 +13,7 @@ pub fn key_of(step: &Step) -> ResourceKey {
 
 /// The label of one of a plan's stacks.
 pub fn stack_name<'p>(plan: &'p Plan, stack: &StackId) -> &'p str {
-    plan.stacks.iter().find(|planned| planned.id == *stack).map_or("", |planned| &planned.key.name)
+    plan.stack(stack).map_or("", |planned| &planned.key.name)
 }
 
 /// Whether a step changes an object or its record in the state.

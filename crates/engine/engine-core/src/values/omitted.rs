@@ -16,7 +16,7 @@ use std::sync::Arc;
 
 /// Whether a step applies the declaration of a reconciled forma. A template's stack never owns all fields.
 fn is_reconciled(plan: &Plan, step: &Step) -> bool {
-    let stack = plan.stacks.iter().find(|stack| stack.id == step.stack);
+    let stack = plan.stack(&step.stack);
     step.has_inputs() && stack.is_some_and(|stack| stack.ownership == Ownership::Full)
 }
 

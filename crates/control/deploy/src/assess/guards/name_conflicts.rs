@@ -83,8 +83,7 @@ pub(super) async fn check(
             }
             continue;
         }
-        let planned =
-            plan.stacks.iter().find(|stack| stack.id == name_conflict.stack).map(|stack| &*stack.key.name);
+        let planned = plan.stack(&name_conflict.stack).map(|stack| &*stack.key.name);
         let stack = stacks.get(&name_conflict.stack).map(String::as_str).or(planned).unwrap_or_default();
         let are_formae =
             [&step.stack, &name_conflict.stack].map(|id| assessor.services.conventions.shares_targets(id));

@@ -110,7 +110,7 @@ impl PendingRollback {
             if step.is_target() {
                 continue;
             }
-            let stack = plan.stacks.iter().find(|stack| stack.id == step.stack);
+            let stack = plan.stack(&step.stack);
             rollback.deletes.push(RollbackDelete {
                 stack: stack.map_or_default(|stack| Arc::clone(&stack.key.name)),
                 type_name: step.type_name.clone(),
