@@ -334,6 +334,11 @@ pub enum Action {
 }
 
 impl Action {
+    /// Whether it takes a resource out of its stack, as opposed to deleting it for a replacement.
+    pub fn is_removal(&self) -> bool {
+        matches!(self, Self::Delete { replacing: false } | Self::Forget)
+    }
+
     /// The action's name, as plans show it.
     pub fn name(&self) -> &'static str {
         match self {

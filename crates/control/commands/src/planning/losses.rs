@@ -46,7 +46,7 @@ impl<'p> ValueSources<'p> {
             for step in self.by_row.get(row).into_iter().flatten().copied() {
                 steps.push(step);
                 // A resource that is not declared takes no value from anywhere.
-                if !is_removal(step) {
+                if !step.action.is_removal() {
                     open.extend(&step.references);
                     open.extend(self.targets.get(step.target.name.as_str()).copied());
                 }
@@ -54,9 +54,4 @@ impl<'p> ValueSources<'p> {
         }
         steps
     }
-}
-
-/// Whether a step removes its resource, and does not replace it.
-fn is_removal(step: &Step) -> bool {
-    matches!(step.action, Action::Delete { replacing: false } | Action::Forget)
 }

@@ -7,7 +7,7 @@
 use super::evidence::provider_id;
 use super::{OwnerSearch, RowObject};
 use crate::calls::Calls;
-use formwork_core_model::{Action, Certainty, Json, Observation, Path, Row, RowId, SlotId, Stored, TypeName};
+use formwork_core_model::{Certainty, Json, Observation, Path, Row, RowId, SlotId, Stored, TypeName};
 use formwork_engine_core::{Call, CallKind, Operation, SecretPiece, may_overlap, namespace_of};
 use formwork_planner::{PatchMark, WrittenValues};
 use formwork_secret::{confidential_parts, for_each_text};
@@ -54,8 +54,7 @@ struct Writer {
 impl SideEffects {
     pub(crate) fn new(search: Arc<OwnerSearch>, calls: Arc<Calls>, operation: &Operation) -> Self {
         let steps = search.plan.steps.iter();
-        let removals =
-            steps.filter(|step| matches!(step.action, Action::Delete { replacing: false } | Action::Forget));
+        let removals = steps.filter(|step| step.action.is_removal());
         let removed = removals.filter_map(|step| step.row.existing().cloned()).collect();
         let mut effects = Self {
             search,

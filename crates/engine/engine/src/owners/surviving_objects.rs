@@ -277,7 +277,7 @@ fn of_other_types(operation: &Operation, deleted: &Object) -> Vec<RowId> {
     let mut written = BTreeSet::new();
     for step in &plan.steps {
         let Some(row) = operation.row_for(&step.row) else { continue };
-        if matches!(step.action, Action::Delete { replacing: false } | Action::Forget) {
+        if step.action.is_removal() {
             going.insert(&row.id);
         }
         if step.deletes_object() && step.type_name == deleted.type_name {

@@ -3,7 +3,7 @@
 
 use super::untracked::untracked_rows;
 use formwork_core_model::generator::{draws_again, is_generator};
-use formwork_core_model::{Action, ErrorCode, Row, Step};
+use formwork_core_model::{ErrorCode, Row, Step};
 use formwork_deploy::assess::GuardContext;
 use formwork_deploy::assess::assessment::{Assessment, RefusalKind};
 use formwork_deploy::shared::secrets::users::with_users;
@@ -19,10 +19,8 @@ pub(crate) async fn check(
     assessment: &mut Assessment,
 ) -> Result<(), ControlError> {
     let GuardContext { plan, caller, .. } = *context;
-    let ends_patch = |step: &Step| {
-        matches!(step.action, Action::Delete { replacing: false } | Action::Forget)
-            || PatchMark::from_metadata(&step.metadata).is_none()
-    };
+    let ends_patch =
+        |step: &Step| step.action.is_removal() || PatchMark::from_metadata(&step.metadata).is_none();
     let stays =
         |row: &Row| !plan.steps.iter().any(|step| step.row.existing() == Some(&row.id) && ends_patch(step));
     for draw in plan.steps.iter().filter(|step| is_generator(&step.type_name) && draws_again(step)) {

@@ -168,18 +168,17 @@ impl SecretReader {
     /// Whether nothing keeps the earlier value through it: the plan reads it again or removes it, or no resource uses its secret.
     fn follows(&self, plan: &Plan) -> bool {
         let own = RowRef::Existing(self.row.id.clone());
-        let is_removal =
-            |step: &Step| matches!(step.action, Action::Delete { replacing: false } | Action::Forget);
         // A new row may be the one that stores the value from now on.
         let is_user = |row: &RowRef| row.existing().is_none_or(|id| self.users.contains(id));
         let is_read_again = steps_of(plan, &self.row).any(|step| {
-            is_removal(step)
+            step.action.is_removal()
                 || matches!(step.action, Action::Read | Action::Update | Action::Replace)
                     && step.references.iter().any(is_user)
         });
         let lets_go = |taker: &Row| {
-            steps_of(plan, taker)
-                .any(|step| is_removal(step) || step.after.is_some() && !step.references.contains(&own))
+            steps_of(plan, taker).any(|step| {
+                step.action.is_removal() || step.after.is_some() && !step.references.contains(&own)
+            })
         };
         is_read_again || !self.is_group && self.takers.iter().all(lets_go)
     }

@@ -43,7 +43,7 @@ fn taken_key_hint(prepared: &PreparedPlan, step: &Step, holder: Option<&RowRef>)
         format!(
             "the object that `{label}` replaces still has it: change the value too, or first apply without `{label}`"
         )
-    } else if has(&|theirs| matches!(theirs.action, Action::Delete { replacing: false } | Action::Forget)) {
+    } else if has(&|theirs| theirs.action.is_removal()) {
         let fate = if has(&Step::deletes_object) { "is deleted only afterwards" } else { "is retained" };
         if step.action != Action::Create {
             return format!("`{other}` has it, and {fate}: choose another value, or first delete `{other}`");

@@ -4,8 +4,8 @@
 
 use crate::shared::steps::rows_with;
 use formwork_core_model::{
-    Action, Diagnostic, ErrorCode, Expr, ExprLeaf, InstanceKey, Json, Path, Plan, RowId, Segment,
-    SourceRange, Stored, StoredLeaf, Tree, digest_of, same,
+    Diagnostic, ErrorCode, Expr, ExprLeaf, InstanceKey, Json, Path, Plan, RowId, Segment, SourceRange,
+    Stored, StoredLeaf, Tree, digest_of, same,
 };
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -13,8 +13,7 @@ use std::sync::Arc;
 /// The rows whose objects a plan deletes or forgets without replacing them, or moves to another target.
 pub fn leaving(plan: &Plan) -> BTreeSet<&RowId> {
     rows_with(plan, |step| {
-        matches!(step.action, Action::Delete { replacing: false } | Action::Forget)
-            || step.move_source().is_some_and(|source| source.target.is_some())
+        step.action.is_removal() || step.move_source().is_some_and(|source| source.target.is_some())
     })
 }
 
