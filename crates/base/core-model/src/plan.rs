@@ -209,6 +209,16 @@ pub struct Step {
 }
 
 impl Step {
+    /// The stack, type and label of its resource.
+    pub fn key(&self) -> (StackId, TypeName, Label) {
+        (self.stack.clone(), self.type_name.clone(), self.label.clone())
+    }
+
+    /// Whether a step changes an object or its record in the state.
+    pub fn changes_state(&self) -> bool {
+        !matches!(self.action, Action::NoOp | Action::Read)
+    }
+
     /// Whether it changes nothing but the deletion policy in the state. Any other guarded record has inputs.
     pub fn records_only_policy(&self) -> bool {
         self.action == Action::Record && self.guard != Guard::None && !self.has_inputs()
@@ -745,7 +755,7 @@ impl Plan {
 
     /// Whether carrying it out would do nothing: no step has an effect or changes the state.
     pub fn is_no_op(&self) -> bool {
-        self.steps.iter().all(|step| matches!(step.action, Action::NoOp | Action::Read))
+        !self.steps.iter().any(Step::changes_state)
     }
 }
 

@@ -8,7 +8,6 @@ use formwork_core_model::{
 };
 use formwork_deploy::approval::{Requirements, ReviewDoc, ReviewRecord};
 use formwork_deploy::shared::history::{HistorySubject, Provenance, read_entry};
-use formwork_deploy::shared::steps::changes_state;
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
 use formwork_services::services::notifier::some_names;
@@ -115,7 +114,7 @@ impl Reviews {
 
 fn changed_labels(plan: &Plan, stack: &PlannedStack) -> BTreeSet<String> {
     let steps = plan.steps.iter().filter(|step| step.stack == stack.id);
-    let changes = steps.filter(|step| changes_state(step) && step.action != Action::Record);
+    let changes = steps.filter(|step| step.changes_state() && step.action != Action::Record);
     changes.map(|step| step.label.to_string()).collect()
 }
 

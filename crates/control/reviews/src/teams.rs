@@ -7,7 +7,6 @@ use crate::notes::sources_of_secrets;
 use formwork_commands::start::PlannedForma;
 use formwork_core_model::{Action, Json, TARGET_STACK, is_target_stack};
 use formwork_deploy::approval::{ReviewDoc, ReviewRecord};
-use formwork_deploy::shared::steps::changes_state;
 use formwork_identity::Principal;
 use formwork_store_core::ReviewStatus;
 use serde_json::json;
@@ -24,7 +23,7 @@ pub(crate) fn separable_stacks(planned: &PlannedForma) -> BTreeSet<String> {
     }
     // A read changes nothing, but a data source may be sent a secret.
     for step in plan.steps.iter().filter(|step| step.action != Action::NoOp) {
-        if is_target_stack(&step.stack) && changes_state(step) && step.action != Action::Create {
+        if is_target_stack(&step.stack) && step.changes_state() && step.action != Action::Create {
             return BTreeSet::new();
         }
         let own = plan.stack(&step.stack).map(|stack| &*stack.key.name);

@@ -4,7 +4,7 @@ use super::phases::ApplyPlanner;
 use crate::planning::FormaPlanInput;
 use crate::planning::common::keyed_resources;
 use crate::records::unmanaged::{discovered_id, has_discoveries};
-use formwork_core_model::{Action, Label, Plan, ResourceDesired, RowRef, StackId, TypeName};
+use formwork_core_model::{Action, Label, Plan, ResourceDesired, RowRef, StackId, Step, TypeName};
 use formwork_deploy::authorise::AuthorisedCaller;
 use formwork_deploy::import::import_calls::Instances;
 use formwork_deploy::locate::scopes::Scopes;
@@ -87,7 +87,7 @@ fn created(plan: &Plan) -> BTreeSet<(StackId, TypeName, Label)> {
         };
         step.action == Action::Create && is_new && !step.is_target()
     });
-    creations.map(|step| (step.stack.clone(), step.type_name.clone(), step.label.clone())).collect()
+    creations.map(Step::key).collect()
 }
 
 /// An estimate of [`created`] for when planning failed: the resources that import nothing, and whose label or alias no

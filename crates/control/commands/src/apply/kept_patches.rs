@@ -8,7 +8,6 @@ use formwork_core_model::{
 };
 use formwork_deploy::assess::overwrite::patches::{MissingPatch, missing_patches};
 use formwork_deploy::authorise::AuthorisedCaller;
-use formwork_deploy::shared::steps::key_of;
 use formwork_forma_model::Forma;
 use formwork_planner::{PatchMark, observed_as_declared};
 use formwork_rules::shell_word;
@@ -34,7 +33,7 @@ pub(super) async fn keep(
         return warnings;
     };
     for missing in missing_patches(&trial.plan, &input.rows).into_values() {
-        if consent.forced.contains(&key_of(missing.step)) {
+        if consent.forced.contains(&missing.step.key()) {
             continue;
         }
         if !missing.is_undone() {
@@ -69,7 +68,7 @@ fn keep_omitted(
     desired: &mut Desired,
 ) -> Option<Diagnostic> {
     let object = missing.row.current.as_ref()?;
-    let resource = declaration(desired, &key_of(missing.step))?;
+    let resource = declaration(desired, &missing.step.key())?;
     let mut members: IndexMap<_, _> = resource.properties.members()?.into_iter().collect();
     let live =
         seen.and_then(Observation::properties).map(|properties| observed_as_declared(object, properties));
@@ -106,7 +105,7 @@ fn keep_omitted(
 
 /// Gives a resource's declaration its patches; `None` if it cannot have all of them.
 fn declare(missing: &MissingPatch<'_>, desired: &mut Desired) -> Option<()> {
-    let resource = declaration(desired, &key_of(missing.step))?;
+    let resource = declaration(desired, &missing.step.key())?;
     let mut properties = resource.properties.clone();
     for edit in &missing.edits {
         if edit.conflict || edit.amendments.iter().any(|amendment| amendment.op == Amend::Replace(mask())) {

@@ -4,7 +4,6 @@ use crate::planning::FormaPlanInput;
 use crate::records::stacks::NamedStack;
 use crate::records::stacks::guests::policies_in;
 use formwork_core_model::{Action, Diagnostic, ErrorCode, Ownership, Path, Plan, Row, RowId};
-use formwork_deploy::shared::steps::key_of;
 use formwork_forma_model::PolicyView;
 use formwork_planner::PatchMark;
 use formwork_services::error::ControlError;
@@ -22,7 +21,7 @@ pub(super) fn mark(input: &FormaPlanInput, plan: &mut Plan) {
     let rows: BTreeMap<&RowId, &Row> = input.rows.iter().map(|row| (&row.id, row)).collect();
     for step in &mut plan.steps {
         let sends = matches!(step.action, Action::Create | Action::Update | Action::Replace | Action::Record);
-        if sends && declared.contains(&key_of(step)) {
+        if sends && declared.contains(&step.key()) {
             let row = step.row.existing().and_then(|id| rows.get(id).copied());
             PatchMark::record(step, row);
         }

@@ -11,7 +11,7 @@ use formwork_core_model::{
 use formwork_deploy::authorise::AuthorisedCaller;
 use formwork_deploy::observe::drift::patches::patches_of;
 use formwork_deploy::observe::drift_check::undeclared_by_row;
-use formwork_deploy::shared::steps::{ResourceKey, key_of};
+use formwork_deploy::shared::steps::ResourceKey;
 use formwork_forma_model::Forma;
 use formwork_planner::{UndeclaredChange, added_values};
 use formwork_services::error::ControlError;
@@ -177,7 +177,7 @@ fn kept_row<'r>(steps: &[&Step], rows: &'r [Row]) -> Option<&'r Row> {
 }
 
 fn steps_of<'p>(plan: &'p Plan, key: &ResourceKey) -> Vec<&'p Step> {
-    plan.steps.iter().filter(|step| key_of(step) == *key).collect()
+    plan.steps.iter().filter(|step| step.key() == *key).collect()
 }
 
 #[cfg(test)]

@@ -19,7 +19,6 @@ use formwork_deploy::prepare::PreparedPlan;
 use formwork_deploy::shared::outdated::expected_version;
 use formwork_deploy::shared::request::Intent;
 use formwork_deploy::shared::request::options::RequestOptions;
-use formwork_deploy::shared::steps::changes_state;
 use formwork_forma_model::{Forma, Part, stack_id};
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
@@ -176,7 +175,7 @@ impl Changed {
         let prepared = &preview.prepared;
         let plan = &*prepared.plan;
         let id_of = |label: &str| stack_id(&plan.project, label);
-        let changing: Vec<&Step> = plan.steps.iter().filter(|step| changes_state(step)).collect();
+        let changing: Vec<&Step> = plan.steps.iter().filter(|step| step.changes_state()).collect();
         let of_targets = changing.iter().filter(|step| is_target_stack(&step.stack));
         let mut targets: BTreeSet<String> = of_targets.map(|step| step.label.to_string()).collect();
         targets.extend(preview.places.takeovers().map(|(target, _)| target.to_owned()));
@@ -188,7 +187,7 @@ impl Changed {
                 step.action == Action::Read && (step.patch != Patch::None || referred.contains(&step.row));
             // Its provider may be asked once the closed stacks are left out, and then find a change.
             let is_unasked = prepared.unasked.values().any(|labels| labels.contains(&step.label));
-            changes_state(step) || stores_read || is_unasked || targets.contains(step.target.name.as_str())
+            step.changes_state() || stores_read || is_unasked || targets.contains(step.target.name.as_str())
         };
         let mut stacks: BTreeSet<StackId> =
             plan.steps.iter().filter(stays).map(|step| step.stack.clone()).collect();

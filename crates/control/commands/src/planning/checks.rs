@@ -9,7 +9,7 @@ use super::takeovers::{Confirmation, unconfirmed_deletes};
 use crate::records::stacks::origin::{Origin, check_plan_deletes};
 use crate::records::stacks::{NamedStack, stacks_labelled};
 use async_trait::async_trait;
-use formwork_core_model::{Action, Diagnostic, Mode, Plan, RowId, is_target_stack};
+use formwork_core_model::{Diagnostic, Mode, Plan, RowId, is_target_stack};
 use formwork_deploy::assess::assessment::{Assessment, RefusalKind};
 use formwork_deploy::assess::overwrite::Overwrite;
 use formwork_deploy::assess::{FrontEndChecks, GuardContext, PlannedCommand};
@@ -139,7 +139,7 @@ impl CommandChecks<'_> {
 
 /// The labels of the stacks in which a plan has anything to do.
 fn changed_stacks(plan: &Plan) -> BTreeSet<String> {
-    let changes = plan.steps.iter().filter(|step| !matches!(step.action, Action::NoOp | Action::Read));
+    let changes = plan.steps.iter().filter(|step| step.changes_state());
     let stacks: BTreeSet<_> =
         changes.map(|step| &step.stack).filter(|stack| !is_target_stack(stack)).collect();
     stacks.into_iter().map(|stack| stack_name(plan, stack).to_owned()).collect()

@@ -22,7 +22,6 @@ use formwork_deploy::prepare::PreparedPlan;
 use formwork_deploy::prepare::consent::OverwriteConsent;
 use formwork_deploy::prepare::kept_parts::has_kept_parts;
 use formwork_deploy::shared::kept_safeguards::keep_safeguards;
-use formwork_deploy::shared::steps::key_of;
 use formwork_identity::Principal;
 use formwork_planner::{PlanOutput, matched_rows, plan};
 use formwork_services::error::ControlError;
@@ -255,7 +254,7 @@ impl FormaPlanner {
         plan: &Plan,
     ) -> Result<(), ControlError> {
         let sends = |step: &&Step| matches!(step.action, Action::Create | Action::Update | Action::Replace);
-        let sent: BTreeSet<_> = plan.steps.iter().filter(sends).map(key_of).collect();
+        let sent: BTreeSet<_> = plan.steps.iter().filter(sends).map(Step::key).collect();
         let asked: Vec<&ResourceDesired> = keyed_resources(desired)
             .filter(|(key, resource)| resource.handling.follows.is_none() && sent.contains(key))
             .map(|(_, resource)| resource)

@@ -8,7 +8,7 @@ use formwork_core_model::group::is_group;
 use formwork_core_model::{Action, Desired, Mode, Path, Plan, ResourceDesired, is_target_stack};
 use formwork_deploy::assess::overwrite::Overwrite;
 use formwork_deploy::prepare::consent::OverwriteConsent;
-use formwork_deploy::shared::steps::{ResourceKey, key_of};
+use formwork_deploy::shared::steps::ResourceKey;
 use formwork_forma_model::{Forma, Resource, stack_id};
 use formwork_services::error::ControlError;
 use std::collections::{BTreeMap, BTreeSet};
@@ -121,7 +121,7 @@ fn nameable<'a>(declared: &'a [Resource], plan: &'a Plan) -> Vec<(Address<'a>, R
     for step in plan.steps.iter().filter(|step| !is_target_stack(&step.stack)) {
         let Some(stack) = stacks.get(&step.stack) else { continue };
         let label = if let Action::Rename { from } = &step.action { from } else { &step.label };
-        all.entry((*stack, step.type_name.as_str(), label.as_str())).or_insert_with(|| key_of(step));
+        all.entry((*stack, step.type_name.as_str(), label.as_str())).or_insert_with(|| step.key());
     }
     all.into_iter()
         .map(|((stack, type_name, label), key)| (Address { stack, type_name, label }, key))

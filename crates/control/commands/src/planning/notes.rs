@@ -4,7 +4,6 @@ use crate::planning::common::lower_forma;
 use formwork_core_model::group::CallView;
 use formwork_core_model::{Expr, ExprLeaf, Json, Mode, Path, Plan, ProjectId, Secret, Step, is_target_stack};
 use formwork_deploy::shared::history::{Notes, shown_variables};
-use formwork_deploy::shared::steps::changes_state;
 use formwork_forma_model::{Forma, Part, VariableView, properties_path, stack_id};
 use formwork_services::types::catalog::TypeCatalog;
 use std::collections::{BTreeMap, HashMap, HashSet};
@@ -33,7 +32,7 @@ pub(crate) fn lines(forma: &Forma, plan: &Plan) -> Notes {
     let mut stacks = HashMap::new();
     let mut resources = HashMap::new();
     let changed: HashSet<_> =
-        plan.steps.iter().filter(|step| changes_state(step)).map(|step| &step.label).collect();
+        plan.steps.iter().filter(|step| step.changes_state()).map(|step| &step.label).collect();
     for resource in forma.resources.iter().filter(|resource| changed.contains(&resource.label)) {
         let stack = stacks.entry(&resource.stack).or_insert_with(|| stack_id(&plan.project, &resource.stack));
         resources.insert((stack.clone(), &resource.type_name, &resource.label), &resource.path);

@@ -8,7 +8,6 @@ use formwork_deploy::assess::GuardContext;
 use formwork_deploy::assess::assessment::{Assessment, RefusalKind};
 use formwork_deploy::shared::request::Intent;
 use formwork_deploy::shared::secrets::kept_secrecy::sent;
-use formwork_deploy::shared::steps::key_of;
 use formwork_rules::shell_word;
 use formwork_services::error::ControlError;
 use formwork_services::services::{Services, loaded};
@@ -44,7 +43,7 @@ pub(super) async fn check(
             let Some(change) = all.find_map(|change| change.repeated_by(step, present, &services.key)) else {
                 continue;
             };
-            if !consent.forced.contains(&key_of(step)) {
+            if !consent.forced.contains(&step.key()) {
                 let name = shell_word(step.label.as_str());
                 let hint = format!(
                     "revert or fix it in the source. `--exclude {name}` keeps the rollback, `--force={name}` makes the change again"

@@ -11,7 +11,7 @@ use formwork_core_model::{
     Action, Diagnostic, ErrorCode, Json, Object, Observation, Path, Plan, Row, RowId, Step,
 };
 use formwork_deploy::prepare::PreparedPlan;
-use formwork_deploy::shared::steps::{ResourceKey, key_of, stack_name};
+use formwork_deploy::shared::steps::{ResourceKey, stack_name};
 use formwork_deploy::shared::takeover::Takeover;
 use formwork_rules::shell_word;
 use formwork_services::error::ControlError;
@@ -96,7 +96,7 @@ pub(crate) fn put_back(
 /// Lets an undo delete an object with data, such as a table, only if that is still empty at that moment, or is `forced`.
 pub(crate) fn delete_only_empty(plan: &mut Plan, forced: &BTreeSet<ResourceKey>, catalog: &TypeCatalog) {
     for step in plan.steps.iter_mut().filter(|step| step.deletes_object()) {
-        if catalog.hints().loss_consent(&step.type_name).is_some() && !forced.contains(&key_of(step)) {
+        if catalog.hints().loss_consent(&step.type_name).is_some() && !forced.contains(&step.key()) {
             step.puts_back.get_or_insert_default()[IF_EMPTY] = true.into();
         }
     }
@@ -136,7 +136,7 @@ pub(crate) fn unconfirmed_deletes(
             continue;
         };
         let is_forced =
-            prepared.overwrite_consent.as_ref().is_some_and(|consent| consent.forced.contains(&key_of(step)));
+            prepared.overwrite_consent.as_ref().is_some_and(|consent| consent.forced.contains(&step.key()));
         if is_forced || matches!(prepared.observed.get(&row.id), Some(Observation::Gone { .. })) {
             continue;
         }

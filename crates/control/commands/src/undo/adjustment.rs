@@ -10,7 +10,6 @@ use formwork_core_model::{
     Action, Cause, Condition, Desired, Expr, Guard, Lifecycle, Object, Patch, Path, Plan, RecordedValues,
     RefTarget, ResourceDesired, RowId, Step, StepId, Stored, StoredLeaf, Subject, references_in, with_value,
 };
-use formwork_deploy::shared::steps::key_of;
 use std::collections::BTreeMap;
 
 /// The adjustments of a plan's declarations, by the rows that they were rebuilt from.
@@ -104,7 +103,7 @@ pub(super) fn record_unadjusted(plan: &mut Plan, desired: &Desired, adjustments:
         }
     }
     for step in plan.steps.iter_mut().filter(|step| !step.deletes_object()) {
-        let Some(adjustment) = adjusted.get(&key_of(step)) else { continue };
+        let Some(adjustment) = adjusted.get(&step.key()) else { continue };
         let ignored = step.metadata.lifecycle().ignore_changes.clone();
         step.metadata = step.metadata.with_lifecycle(Lifecycle::new(adjustment.depends_on.clone(), ignored));
         if step.has_inputs() {

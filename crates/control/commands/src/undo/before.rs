@@ -2,7 +2,6 @@
 
 use formwork_core_model::{Observation, Path, RefPath, RefTarget, Row, RowId, Stored, StoredLeaf, same};
 use formwork_deploy::prepare::PreparedPlan;
-use formwork_deploy::shared::steps::changes_state;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,7 +21,7 @@ pub(super) struct Before {
 impl Before {
     /// The objects that a plan may change.
     pub(super) fn all(prepared: &PreparedPlan) -> BTreeMap<RowId, Self> {
-        let steps = prepared.plan.steps.iter().filter(|step| changes_state(step));
+        let steps = prepared.plan.steps.iter().filter(|step| step.changes_state());
         let changed: BTreeSet<&RowId> = steps.filter_map(|step| step.row.existing()).collect();
         let mut users: BTreeMap<&RowId, Vec<&Row>> = BTreeMap::new();
         for row in &prepared.rows {

@@ -8,7 +8,6 @@ use formwork_core_model::{
     Action, Diagnostic, Label, Object, OperationId, Path, Plan, Planned, Row, RowId, Step, Stored, TargetName,
 };
 use formwork_deploy::shared::secrets::kept_secrecy::sent;
-use formwork_deploy::shared::steps::key_of;
 use formwork_planner::key_of_row;
 use formwork_services::types::catalog::TypeCatalog;
 use std::collections::{BTreeMap, BTreeSet};
@@ -296,7 +295,7 @@ pub(super) fn steps_by_change<'p>(changes: &Changes, plan: &'p Plan) -> BTreeMap
     let mut steps: BTreeMap<RowId, Vec<&Step>> = BTreeMap::new();
     for step in &plan.steps {
         let declares = !step.deletes_object() && !matches!(step.action, Action::Forget | Action::Resolve);
-        let row = declared.get(&key_of(step)).copied().filter(|_| declares).or(step.row.existing());
+        let row = declared.get(&step.key()).copied().filter(|_| declares).or(step.row.existing());
         if let Some(row) = row {
             steps.entry(row.clone()).or_default().push(step);
         }

@@ -11,7 +11,7 @@ use formwork_core_model::{
     Action, Json, Label, Path, Plan, Planned, Ref, ResourceDesired, Row, Step, Stored, mask, references_in,
     same, secret_paths_of,
 };
-use formwork_deploy::shared::steps::{ResourceKey, key_of};
+use formwork_deploy::shared::steps::ResourceKey;
 use formwork_engine_core::names;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -53,9 +53,9 @@ fn pin(
 ) -> ChangedReferences {
     let rows = by_id(&input.rows);
     let declaring = trial.steps.iter().filter(|step| !step.deletes_object() && step.action != Action::Forget);
-    let steps: BTreeMap<ResourceKey, &Step> = declaring.map(|step| (key_of(step), step)).collect();
+    let steps: BTreeMap<ResourceKey, &Step> = declaring.map(|step| (step.key(), step)).collect();
     let creates = trial.steps.iter().filter(|step| matches!(step.action, Action::Create | Action::Replace));
-    let created: BTreeSet<ResourceKey> = creates.map(key_of).collect();
+    let created: BTreeSet<ResourceKey> = creates.map(Step::key).collect();
     let mut changed = ChangedReferences::default();
     for stack in &mut input.desired.stacks {
         let may_pin = |to: &Ref| {

@@ -5,7 +5,6 @@ use formwork_commands::operations::ResourceUpdate;
 use formwork_core_model::group::RESOURCES;
 use formwork_core_model::{Action, ObjectAction, OperationId, Path, Plan, Row, RowRef, Step};
 use formwork_deploy::shared::history::{Creation, HistorySubject, read_entry};
-use formwork_deploy::shared::steps::changes_state;
 use formwork_rules::ObjectAddress;
 use formwork_services::error::ControlError;
 
@@ -85,7 +84,7 @@ impl History {
                 (&step.stack, &step.type_name, &step.label) == (&row.stack, &row.type_name, &row.label)
             }
         };
-        Ok(plan.steps.iter().rev().filter(|step| is_own(step) && changes_state(step)).collect())
+        Ok(plan.steps.iter().rev().filter(|step| is_own(step) && step.changes_state()).collect())
     }
 
     /// Whether the next older operation on a group's rows changes one of the trail's objects.

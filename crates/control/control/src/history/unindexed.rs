@@ -2,7 +2,6 @@
 
 use super::History;
 use formwork_core_model::{OperationRecord, ProjectId, Row, RowRef, Step};
-use formwork_deploy::shared::steps::changes_state;
 use formwork_services::error::ControlError;
 use formwork_store_core::HistoryKey;
 
@@ -46,7 +45,7 @@ impl History {
                 let own = plan
                     .steps
                     .iter()
-                    .filter(|step| changes_state(step) && rows.iter().any(|row| is_step_of(step, row)));
+                    .filter(|step| step.changes_state() && rows.iter().any(|row| is_step_of(step, row)));
                 let steps: Vec<Step> = own.cloned().collect();
                 if !steps.is_empty() {
                     found.push(UnindexedChange { number: entry.number, record, steps });

@@ -160,11 +160,8 @@ fn graph(plan: &Plan) -> FormaGraph {
         creates.iter().enumerate().map(|(at, step)| (step.id, at)).collect();
     let index_of_row: BTreeMap<&RowRef, usize> =
         creates.iter().enumerate().map(|(at, step)| (&step.row, at)).collect();
-    let index_of_name: BTreeMap<_, usize> = creates
-        .iter()
-        .enumerate()
-        .map(|(at, step)| ((step.stack.clone(), step.type_name.clone(), step.label.clone()), at))
-        .collect();
+    let index_of_name: BTreeMap<_, usize> =
+        creates.iter().enumerate().map(|(at, step)| (step.key(), at)).collect();
     let mut edges: BTreeMap<(usize, usize), FormaEdgeKind> = BTreeMap::new();
     for (from, step) in creates.iter().enumerate() {
         for (to, kind) in references(plan, step, &index_of_row) {

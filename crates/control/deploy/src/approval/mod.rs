@@ -20,7 +20,6 @@ pub use tally::Triggerer;
 
 use crate::locate::Locator;
 use crate::locate::places::Places;
-use crate::shared::steps::changes_state;
 use crate::shared::targets::is_target_named;
 use formwork_access::authorise;
 use formwork_access::stacks::{APPROVE, LIST, PLAN, stack_request};
@@ -65,7 +64,7 @@ impl Approvals {
         let runs = !plan.is_no_op();
         let stores_read =
             |step: &Step| runs && step.action == Action::Read && plan.is_data_source(&step.type_name);
-        let steps = || plan.steps.iter().filter(|step| changes_state(step) || stores_read(step));
+        let steps = || plan.steps.iter().filter(|step| step.changes_state() || stores_read(step));
         let with_steps: BTreeSet<_> = steps().map(|step| &step.stack).collect();
         let is_changed = |stack: &&PlannedStack| {
             // A deploy always changes its formation's template.
@@ -107,7 +106,8 @@ impl Approvals {
         affected.extend(
             self.services.conventions.stacks_with_changed_policies(&*self.services.reader, plan).await?,
         );
-        let of_targets = plan.steps.iter().filter(|step| is_target_stack(&step.stack) && changes_state(step));
+        let of_targets =
+            plan.steps.iter().filter(|step| is_target_stack(&step.stack) && step.changes_state());
         let targets: BTreeSet<&str> =
             of_targets.map(|step| step.label.as_str()).chain(redirected.iter().map(String::as_str)).collect();
         // A change of a target affects every guarded stack that has a resource there.

@@ -9,7 +9,6 @@ use crate::approval::{Generations, NewResources, RootObjects};
 use crate::assess::GuardContext;
 use crate::shared::outdated::ObjectFingerprints;
 use crate::shared::request::AskedQuestions;
-use crate::shared::steps::changes_state;
 use crate::shared::targets::is_target_named;
 use crate::terraform::code_edits::CodeEdits;
 use formwork_core_model::group::{
@@ -167,7 +166,7 @@ impl ResourceChanges {
         let mut changes = Self { new_resources: new_resources(plan, &prepared.rows), ..Self::default() };
         changes.questions.clone_from(&prepared.asked);
         let is_reread = |step: &Step| row_of(&step.row).is_some_and(|row| only_rereads(plan, step, row));
-        let has_other_changes = plan.steps.iter().any(|step| changes_state(step) && !is_reread(step));
+        let has_other_changes = plan.steps.iter().any(|step| step.changes_state() && !is_reread(step));
         for (address, mut steps) in steps_by_resource(plan) {
             if has_other_changes {
                 steps.retain(|step| !is_reread(step));
@@ -330,7 +329,7 @@ pub fn digest_of_steps(plan: &Plan, key: &InstanceKey) -> Option<Digest> {
 /// Groups the steps that change the state or read a data source by their resource.
 fn steps_by_resource(plan: &Plan) -> BTreeMap<Address<'_>, Vec<&Step>> {
     let mut steps: BTreeMap<Address<'_>, Vec<&Step>> = BTreeMap::new();
-    for step in plan.steps.iter().filter(|step| changes_state(step) || is_data_read(plan, step)) {
+    for step in plan.steps.iter().filter(|step| step.changes_state() || is_data_read(plan, step)) {
         let address = (step.stack.as_str(), step.type_name.as_str(), step.label.as_str());
         steps.entry(address).or_default().push(step);
     }

@@ -20,7 +20,7 @@ use crate::shared::history::Notes;
 use crate::shared::history::confirmations::PartsByStack;
 use crate::shared::history::state_edit::StateEdit;
 use crate::shared::request::AskedQuestions;
-use crate::shared::steps::{ResourceKey, key_of};
+use crate::shared::steps::ResourceKey;
 use formwork_core_model::{
     Action, Diagnostic, ErrorCode, InputLeaf, Inputs, InstanceKey, Json, Label, Observation, Plan,
     PlanAttachments, PlanHash, Row, RowId, RowRef, Secret, SecretSlots, SlotId, StackId, Step, Stored,
@@ -117,7 +117,7 @@ impl PreparedPlan {
 
     /// Whether `--force` names the step's resource.
     pub(crate) fn is_forced(&self, step: &Step) -> bool {
-        self.overwrite_consent.as_ref().is_some_and(|consent| consent.forced.contains(&key_of(step)))
+        self.overwrite_consent.as_ref().is_some_and(|consent| consent.forced.contains(&step.key()))
     }
 
     /// The properties that were read for a row, if its object is there.

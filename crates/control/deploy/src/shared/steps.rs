@@ -6,19 +6,9 @@ use std::collections::BTreeSet;
 
 pub use formwork_planner::ResourceKey;
 
-/// The resource that a step is for.
-pub fn key_of(step: &Step) -> ResourceKey {
-    (step.stack.clone(), step.type_name.clone(), step.label.clone())
-}
-
 /// The label of one of a plan's stacks.
 pub fn stack_name<'p>(plan: &'p Plan, stack: &StackId) -> &'p str {
     plan.stack(stack).map_or("", |planned| &planned.key.name)
-}
-
-/// Whether a step changes an object or its record in the state.
-pub fn changes_state(step: &Step) -> bool {
-    !matches!(step.action, Action::NoOp | Action::Read)
 }
 
 /// Whether a step changes a target to a configuration that may be complete only during the run. Its objects could then

@@ -9,7 +9,6 @@ use crate::shared::history::{
     ChangedRow, Creation, EarlierRows, HistorySubject, Line, NewSecrets, PropertyEntry, leaves, person_of,
 };
 use crate::shared::request::emergency::EmergencyReason;
-use crate::shared::steps::changes_state;
 use formwork_core_model::{Action, Metadata, Row, RowId, Step};
 use formwork_identity::Principal;
 use formwork_planner::PatchMark;
@@ -68,7 +67,7 @@ impl Starter {
 fn touched<'a>(prepared: &'a PreparedPlan, minted: &'a [RowId]) -> Vec<ChangedRow<'a>> {
     let rows: HashMap<&RowId, &Row> = prepared.rows.iter().map(|row| (&row.id, row)).collect();
     let mut all: BTreeMap<&RowId, ChangedRow<'a>> = BTreeMap::new();
-    for step in prepared.plan.steps.iter().filter(|step| changes_state(step)) {
+    for step in prepared.plan.steps.iter().filter(|step| step.changes_state()) {
         let Some(id) = step.row.id(minted) else { continue };
         let new = || ChangedRow { id, row: rows.get(id).copied(), steps: Vec::new() };
         all.entry(id).or_insert_with(new).steps.push(step);

@@ -499,7 +499,7 @@ impl Calls {
     /// The reads that the plan of a step's group was made with.
     pub(crate) fn shown_reads(&self, step: StepId) -> Option<&Secret<Json>> {
         let step = self.plan.step(step)?;
-        self.attachments.group_reads.get(&(step.stack.clone(), step.type_name.clone(), step.label.clone()))
+        self.attachments.group_reads.get(&step.key())
     }
 
     /// The target whose concurrency a step's calls count against.

@@ -53,8 +53,7 @@ impl DeclaredRoot {
         let after = step.after.as_ref().filter(|after| declares && is_root(&step.type_name, after))?;
         let FilledProperties { value, unknown_paths, secret_paths } =
             FilledProperties::from_slots(after, secrets);
-        let reads =
-            attachments.group_reads.get(&(step.stack.clone(), step.type_name.clone(), step.label.clone()));
+        let reads = attachments.group_reads.get(&step.key());
         let requested = attachments.requested.get(&step.id);
         Some(Self::planned(value.expose(), [&unknown_paths, &secret_paths], requested, reads))
     }

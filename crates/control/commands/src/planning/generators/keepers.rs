@@ -4,9 +4,8 @@ use super::{locate, referent};
 use crate::planning::common::keyed_resources;
 use formwork_core_model::generator::draws_again;
 use formwork_core_model::{
-    Action, Desired, Diagnostic, ErrorCode, ExprLeaf, Lifecycle, Path, Plan, ResourceDesired, Stored,
+    Action, Desired, Diagnostic, ErrorCode, ExprLeaf, Lifecycle, Path, Plan, ResourceDesired, Step, Stored,
 };
-use formwork_deploy::shared::steps::key_of;
 use formwork_planner::IgnoredChanges;
 use std::collections::BTreeSet;
 use std::convert::Infallible;
@@ -32,13 +31,13 @@ pub(super) fn kept_paths(resource: &ResourceDesired) -> Vec<Path> {
 
 /// A warning for each such property whose generator draws in a plan.
 pub(super) fn keeper_warnings(desired: &Desired, plan: &Plan) -> Vec<Diagnostic> {
-    let drawing: BTreeSet<_> = plan.steps.iter().filter(|step| draws_again(step)).map(key_of).collect();
+    let drawing: BTreeSet<_> = plan.steps.iter().filter(|step| draws_again(step)).map(Step::key).collect();
     let mut warnings = Vec::new();
     if drawing.is_empty() {
         return warnings;
     }
     let creates = plan.steps.iter().filter(|step| step.action == Action::Create);
-    let created: BTreeSet<_> = creates.map(key_of).collect();
+    let created: BTreeSet<_> = creates.map(Step::key).collect();
     for (key, resource) in keyed_resources(desired) {
         if created.contains(&key) {
             continue;

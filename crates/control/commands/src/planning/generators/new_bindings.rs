@@ -3,7 +3,7 @@
 
 use formwork_core_model::generator::{is_generator, lifetime_millis};
 use formwork_core_model::{Label, Path, Plan, Planned, Row, RowId, Stored, is_target_stack, same};
-use formwork_deploy::shared::steps::{ResourceKey, key_of};
+use formwork_deploy::shared::steps::ResourceKey;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The writes of a plan that can make a binding.
@@ -26,7 +26,7 @@ impl<'a> NewBindings<'a> {
             if is_generator(&step.type_name) && sent.and_then(lifetime_millis).is_none() {
                 bindings.scheduled.insert(&step.label);
             }
-            bindings.writes.insert(key_of(step), (sent, after));
+            bindings.writes.insert(step.key(), (sent, after));
         }
         bindings
     }

@@ -12,7 +12,7 @@ use formwork_core_model::{
     Action, Catalog as _, Diagnostic, Diagnostics, ErrorCode, Label, Patch, Path, Plan, PlannedLeaf, Segment,
     Step,
 };
-use formwork_deploy::shared::steps::{ResourceKey, key_of};
+use formwork_deploy::shared::steps::ResourceKey;
 use formwork_planner::is_create_only;
 use formwork_services::error::ControlError;
 use formwork_services::types::catalog::TypeCatalog;
@@ -130,14 +130,14 @@ fn rotated_in_plan(input: &FormaPlanInput, plan: &Plan, catalog: &TypeCatalog) -
         reach.add(plan, step, first_generator.clone());
         let inner = replaced_inside(plan, step, catalog);
         if !inner.is_empty() {
-            findings.insert((key_of(step), first_path), Finding { generator: first_generator, inner });
+            findings.insert((step.key(), first_path), Finding { generator: first_generator, inner });
         }
         if is_secret_only(&step.type_name, &step.metadata, catalog) {
             continue;
         }
         for (path, generator) in changed {
             if forces_replacement(step, &path, catalog) {
-                findings.insert((key_of(step), path), Finding { generator, inner: Vec::new() });
+                findings.insert((step.key(), path), Finding { generator, inner: Vec::new() });
             }
         }
     }
@@ -156,9 +156,9 @@ struct Reach {
 
 impl Reach {
     fn add(&mut self, plan: &Plan, step: &Step, generator: Label) {
-        self.generators.insert(key_of(step), generator);
+        self.generators.insert(step.key(), generator);
         if draws_again(step) || step.action == Action::Replace || plan.abilities(&step.type_name).plans {
-            self.renewed.insert(key_of(step));
+            self.renewed.insert(step.key());
         }
     }
 

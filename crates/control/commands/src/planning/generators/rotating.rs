@@ -6,7 +6,7 @@ use crate::planning::FormaPlanInput;
 use crate::planning::common::keyed_resources;
 use formwork_core_model::generator::{draws_again, is_generator, lifetime_millis};
 use formwork_core_model::{Desired, Label, Path, Plan, Ref, RefPath, StackId};
-use formwork_deploy::shared::steps::{ResourceKey, key_of};
+use formwork_deploy::shared::steps::ResourceKey;
 use std::collections::BTreeMap;
 
 /// The paths at which each resource has a value that rotates, with its generator.
@@ -49,7 +49,7 @@ fn of_generators(input: &FormaPlanInput, is_wanted: impl Fn(Option<u64>) -> bool
 /// The places of the values of the generators that draw again in a plan.
 pub(super) fn drawn(input: &FormaPlanInput, plan: &Plan) -> Rotating {
     let drawing = plan.steps.iter().filter(|step| draws_again(step));
-    let mut rotating = at_roots(drawing.map(|step| (key_of(step), step.label.clone())).collect());
+    let mut rotating = at_roots(drawing.map(|step| (step.key(), step.label.clone())).collect());
     for reader in input.rotations.readers.values().flatten() {
         let paths = reader.secret_paths().into_iter().map(|path| (path, reader.generator.clone()));
         rotating.entry(key_of_row(&reader.row)).or_default().extend(paths);

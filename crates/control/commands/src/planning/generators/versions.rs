@@ -11,7 +11,7 @@ use crate::planning::common::keyed_resources;
 use formwork_core_model::{
     Action, Catalog as _, Diagnostic, Diagnostics, ErrorCode, Expr, Json, Path, Plan, Segment, Step,
 };
-use formwork_deploy::shared::steps::{ResourceKey, key_of};
+use formwork_deploy::shared::steps::ResourceKey;
 use formwork_services::error::ControlError;
 use formwork_services::types::catalog::TypeCatalog;
 use std::collections::BTreeMap;
@@ -35,7 +35,7 @@ pub(super) fn check_values_taken(
     }
     let mut steps: BTreeMap<ResourceKey, Vec<&Step>> = BTreeMap::new();
     for step in &plan.steps {
-        steps.entry(key_of(step)).or_default().push(step);
+        steps.entry(step.key()).or_default().push(step);
     }
     let bindings = NewBindings::from_plan(plan, &input.rows);
     let mut found = Diagnostics::default();

@@ -15,7 +15,6 @@ use formwork_deploy::assess::overwrite::overwrites_in_group;
 use formwork_deploy::authorise::AuthorisedCaller;
 use formwork_deploy::observe::drift::DriftChange;
 use formwork_deploy::prepare::consent::OverwriteConsent;
-use formwork_deploy::shared::steps::key_of;
 use formwork_forma_model::Forma;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -40,7 +39,7 @@ impl FormaPlanner {
         for step in &whole.plan.steps {
             if step.action == Action::Update
                 && is_module_call(&step.type_name)
-                && !consent.forced.contains(&key_of(step))
+                && !consent.forced.contains(&step.key())
             {
                 warnings.extend(self.keep_in_call(caller, step, &consent, input).await.unwrap_or_default());
             }
@@ -64,7 +63,7 @@ impl FormaPlanner {
         // A partial apply stores the edits that it leaves out.
         let may_lack_edit = has_edit || CallView::new(&row.current.as_ref()?.echo).is_partly_applied();
         let drift = overwrites_in_group(&self.services, step, &row, &seen);
-        let unforced = drift.iter().filter(|change| !consent.forces_object(&key_of(step), &change.path));
+        let unforced = drift.iter().filter(|change| !consent.forces_object(&step.key(), &change.path));
         let drifted: BTreeSet<&str> =
             unforced.filter_map(|change| Some(inner_path(&change.path)?.0)).collect();
         let objects = GroupChanges::decode(step).objects;
@@ -80,7 +79,7 @@ impl FormaPlanner {
             return None;
         }
 
-        let call = declaration(&mut input.desired, &key_of(step))?;
+        let call = declaration(&mut input.desired, &step.key())?;
         let (path, requested) = (call.path.clone(), call.handling.requested.clone());
         Arc::make_mut(call.handling.requested.get_or_insert_default()).exclude.extend(kept.iter().cloned());
         // A root's step must be compared with what its own run reads.
@@ -89,9 +88,7 @@ impl FormaPlanner {
         }
         let rest = self.consulted_plan(caller, input).await.ok();
         let mut outputs = changed_outputs(step);
-        for other in
-            rest.iter().flat_map(|rest| &rest.plan.steps).filter(|other| key_of(other) == key_of(step))
-        {
+        for other in rest.iter().flat_map(|rest| &rest.plan.steps).filter(|other| other.key() == step.key()) {
             outputs = &outputs - &changed_outputs(other);
         }
         let rest = rest.map(|rest| addresses(&rest.plan, step));
@@ -100,7 +97,7 @@ impl FormaPlanner {
         let Some(left_out) = left_out.filter(|all| !all.iter().copied().any(is_edited)) else {
             input.provider_plan_cache.take_deferred(&[row.id.clone()].into(), &[]);
             input.observed.insert(row.id, seen);
-            declaration(&mut input.desired, &key_of(step))?.handling.requested = requested;
+            declaration(&mut input.desired, &step.key())?.handling.requested = requested;
             return None;
         };
         let place = input.desired.source_map.place(&path);
@@ -141,7 +138,7 @@ fn changed_outputs(step: &Step) -> BTreeSet<String> {
 
 /// The objects that a plan changes in the call of another plan's step.
 fn addresses(plan: &Plan, call: &Step) -> BTreeSet<String> {
-    let steps = plan.steps.iter().filter(|step| key_of(step) == key_of(call));
+    let steps = plan.steps.iter().filter(|step| step.key() == call.key());
     steps
         .flat_map(|step| GroupChanges::decode(step).objects)
         .map(|object| object.address.to_owned())

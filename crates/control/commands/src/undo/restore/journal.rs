@@ -15,7 +15,6 @@ use formwork_core_model::{
 use formwork_deploy::shared::history::{EarlierRows, HistorySubject, read_entry};
 use formwork_deploy::shared::restore::succeeded_steps;
 use formwork_deploy::shared::secrets::users::with_users;
-use formwork_deploy::shared::steps::changes_state;
 use formwork_engine_core::needs_decision;
 use formwork_services::error::ControlError;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -85,7 +84,7 @@ impl Restorer {
         let mut earlier_rows: HashMap<RowId, Row> =
             earlier.rows.into_iter().map(|row| (row.id.clone(), row)).collect();
         let mut steps: BTreeMap<&RowId, Vec<&Step>> = BTreeMap::new();
-        for step in plan.steps.iter().filter(|step| changes_state(step) || step.has_inputs()) {
+        for step in plan.steps.iter().filter(|step| step.changes_state() || step.has_inputs()) {
             if let Some(id) = step.row.id(&progress.minted) {
                 steps.entry(id).or_default().push(step);
             }

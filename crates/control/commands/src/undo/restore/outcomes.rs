@@ -9,7 +9,7 @@ use formwork_core_model::generator::is_generator;
 use formwork_core_model::group::{GroupChanges, InnerAction};
 use formwork_core_model::{Action, DeletionPolicy, Plan, Row, Step};
 use formwork_deploy::shared::restore::{ReportEntry, RestoreOutcome, RestoredResource};
-use formwork_deploy::shared::steps::{changes_state, stack_name};
+use formwork_deploy::shared::steps::stack_name;
 use formwork_deploy::shared::takeover::Takeover;
 use formwork_services::types::catalog::TypeCatalog;
 
@@ -32,7 +32,7 @@ pub(super) fn intended_report(
     let mut baseline = Baseline::default();
     for (id, change) in changes.iter().filter(|(_, change)| !applied.is_data_source(&change.now.type_name)) {
         let mut steps = by_change.remove(id).unwrap_or_default();
-        steps.retain(|step| changes_state(step));
+        steps.retain(|step| step.changes_state());
         let is_written = steps.iter().any(|step| step.action.has_effect());
         // A failed update that has left nothing to undo has dropped nothing either.
         let losses = if change.applied.has_failed && !is_written && !change.is_staying() {

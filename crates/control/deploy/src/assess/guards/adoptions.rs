@@ -3,7 +3,7 @@
 
 use crate::assess::GuardContext;
 use crate::assess::assessment::{Assessment, RefusalKind};
-use crate::shared::steps::{ResourceKey, key_of};
+use crate::shared::steps::ResourceKey;
 use formwork_core_model::{Action, Diagnostic, ErrorCode, NativeId, Plan, RowRef, Step};
 use formwork_rules::shell_word;
 use formwork_services::error::ControlError;
@@ -30,7 +30,7 @@ pub(super) async fn check(
 fn changed_adoptions(plan: &Plan, unchanged: &BTreeSet<ResourceKey>) -> Vec<Diagnostic> {
     let adopted: BTreeMap<&RowRef, &NativeId> = (plan.steps.iter())
         .filter_map(|step| match &step.action {
-            Action::Adopt { native_id } if unchanged.contains(&key_of(step)) => Some((&step.row, native_id)),
+            Action::Adopt { native_id } if unchanged.contains(&step.key()) => Some((&step.row, native_id)),
             _ => None,
         })
         .collect();

@@ -22,7 +22,6 @@ use crate::assess::emergency::{Emergency, may_skip_approval};
 use crate::prepare::PreparedPlan;
 use crate::shared::history::leaves;
 use crate::shared::request::Intent;
-use crate::shared::steps::changes_state;
 use formwork_access::actors::RECONCILER;
 use formwork_core_model::restore::RestoreRole;
 use formwork_core_model::{Diagnostic, ErrorCode, Path, RowRef, same};
@@ -199,7 +198,7 @@ fn changed_requirements(
 /// now.
 fn only_restores(prepared: &PreparedPlan) -> bool {
     let rows: BTreeMap<_, _> = prepared.rows.iter().map(|row| (&row.id, row)).collect();
-    prepared.plan.steps.iter().filter(|step| changes_state(step)).all(|step| {
+    prepared.plan.steps.iter().filter(|step| step.changes_state()).all(|step| {
         let RowRef::Existing(id) = &step.row else { return true };
         let Some(after) = &step.after else { return true };
         let Some(object) = rows.get(id).and_then(|row| row.current.as_ref()) else { return true };

@@ -14,7 +14,7 @@ use crate::shared::history::confirmations::later_confirmation;
 use crate::shared::outdated::{Assumptions, Fingerprint, ObjectFingerprints, expected_version};
 use crate::shared::provisional_rows::provisional_row;
 use crate::shared::request::Intent;
-use crate::shared::steps::{changes_state, stack_name};
+use crate::shared::steps::stack_name;
 use crate::terraform::steps::awaits_value;
 use formwork_core_model::{
     Action, Catalog as _, Condition, ErrorCode, Guard, InputFile, Json, LookupRule, NativeId, Object,
@@ -205,7 +205,7 @@ async fn check_history(
 ) -> Result<(), ControlError> {
     let GuardContext { plan, prepared, options, assessor, .. } = *context;
     let services = &assessor.services;
-    let steps = plan.steps.iter().filter(|step| changes_state(step) && !is_target_stack(&step.stack));
+    let steps = plan.steps.iter().filter(|step| step.changes_state() && !is_target_stack(&step.stack));
     let changed: BTreeSet<&RowId> = steps.filter_map(|step| step.row.existing()).collect();
     for stack in plan.stacks.iter().filter(|stack| !is_target_stack(&stack.id)) {
         if is_superseded(context, stack, &changed, after).await? {

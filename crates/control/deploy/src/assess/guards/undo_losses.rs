@@ -7,7 +7,6 @@
 use crate::assess::assessment::{Assessment, RefusalKind};
 use crate::assess::{GuardContext, PlannedCommand};
 use crate::shared::request::Intent;
-use crate::shared::steps::key_of;
 use formwork_core_model::group::{GroupChanges, RESOURCES, destroyed_objects, type_in};
 use formwork_core_model::{
     DeletionPolicy, Diagnostic, ErrorCode, Path, Plan, PluginHints, Row, RowId, Step, Stored, Subject,
@@ -44,7 +43,7 @@ pub(super) async fn check(
     let mut drifted = Vec::new();
     for step in plan.steps.iter().filter(|step| step.action.has_effect()) {
         let Some(row) = step.row.existing().and_then(|id| rows.get(id)) else { continue };
-        let key = key_of(step);
+        let key = step.key();
         if keeps_drift.contains(&row.id) && overwrites.iter().any(|overwrite| overwrite.resource == key) {
             drifted.push((row.id.clone(), "it was changed outside Formwork meanwhile".to_owned()));
         }

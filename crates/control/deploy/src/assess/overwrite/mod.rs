@@ -18,7 +18,7 @@ use crate::observe::drift::{
 use crate::observe::drift_check::undeclared_by_row;
 use crate::observe::remains;
 use crate::prepare::PreparedPlan;
-use crate::shared::steps::{ResourceKey, key_of};
+use crate::shared::steps::ResourceKey;
 use attempts::{Attempts, find_attempts, with_omitted_zeros};
 use formwork_core_model::group::RESOURCES;
 use formwork_core_model::{
@@ -185,7 +185,7 @@ fn row_overwrite(
     }
     let is_edited = row.current.as_ref().and_then(|object| first.declares_as_sent(object)) != Some(true);
     Some(Overwrite {
-        resource: key_of(first),
+        resource: first.key(),
         drift,
         is_undeclared,
         is_edited,

@@ -4,7 +4,6 @@ use super::{Overwrite, final_patch};
 use crate::observe::drift::patches::add_patches;
 use crate::observe::drift::{DriftFound, ResourceDrift, describe_drift};
 use crate::prepare::PreparedPlan;
-use crate::shared::steps::key_of;
 use formwork_core_model::{
     Action, Amend, Amendment, DeletionPolicy, DriftedProperty, Object, Path, Plan, Row, RowId, Step,
     Unabsorbed,
@@ -204,7 +203,7 @@ pub(super) async fn add_undone_patches(
                 .or_else(|| interrupted_create(row))
         {
             found.push(Overwrite {
-                resource: key_of(step),
+                resource: step.key(),
                 drift,
                 is_undeclared: false,
                 is_edited: edits.iter().any(|edit| edit.conflict),

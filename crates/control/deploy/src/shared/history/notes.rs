@@ -86,7 +86,7 @@ impl Notes {
     /// Finds the lines of the properties that a plan sets. `path_of` gives the path of a step's properties in the
     /// source.
     pub fn locate(&mut self, plan: &Plan, source: &SourceMap, path_of: &dyn Fn(&Step) -> Option<Path>) {
-        for step in plan.steps.iter().filter(|step| crate::shared::steps::changes_state(step)) {
+        for step in plan.steps.iter().filter(|step| step.changes_state()) {
             let Some((after, base)) = step.after.as_ref().zip(path_of(step)) else { continue };
             let own = step.place.as_ref().map(Line::from);
             let line = |path: Path| {

@@ -12,7 +12,6 @@ pub use report::{
     succeeded_steps,
 };
 
-use crate::shared::steps::changes_state;
 use formwork_core_model::restore::RestoreRole;
 use formwork_core_model::{
     Json, Label, OperationId, OperationStatus, OwnerId, Plan, ProjectId, Sealed, StackId, is_target_stack,
@@ -136,7 +135,7 @@ pub async fn close(
 }
 
 fn changed_targets(plan: &Plan) -> BTreeSet<Label> {
-    let steps = plan.steps.iter().filter(|step| is_target_stack(&step.stack) && changes_state(step));
+    let steps = plan.steps.iter().filter(|step| is_target_stack(&step.stack) && step.changes_state());
     steps.map(|step| step.label.clone()).collect()
 }
 

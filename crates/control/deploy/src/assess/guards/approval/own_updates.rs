@@ -11,7 +11,6 @@ use crate::approval::{GuardedPlace, PlaceInventory, Requirements};
 use crate::assess::GuardContext;
 use crate::assess::comparison::updated_addresses;
 use crate::shared::roots::Roots;
-use crate::shared::steps::changes_state;
 use crate::shared::targets::is_target_named;
 use formwork_core_model::group::{GroupChanges, InnerAction, UNSAVED};
 use formwork_core_model::{Action, Object, Patch, Path, Plan, Row, RowId, Step};
@@ -91,7 +90,7 @@ fn updates_through<'a>(context: &GuardContext<'a>, located: &LocatedTarget<'_>) 
     let target = located.target;
     let rows: BTreeMap<&RowId, &Row> = prepared.rows.iter().map(|row| (&row.id, row)).collect();
     let mut updates = Vec::new();
-    for step in plan.steps.iter().filter(|step| changes_state(step)) {
+    for step in plan.steps.iter().filter(|step| step.changes_state()) {
         let row = step.row.existing().and_then(|id| rows.get(id)).copied();
         let is_of_stack = step.stack == target.stack || row.is_some_and(|row| row.stack == target.stack);
         if !is_of_stack || plan.kind_of(&step.type_name).only_passes_values() {

@@ -12,7 +12,6 @@ use crate::assess::assessment::GuardFacts;
 use crate::assess::{Assessor, GuardContext};
 use crate::shared::request::Intent;
 use crate::shared::roots::{Root, Roots};
-use crate::shared::steps::changes_state;
 use formwork_core_model::{Action, Catalog as _, ProjectId, Step, TypeName};
 use formwork_engine::ClosedScope;
 use formwork_plugin::Scope;
@@ -48,7 +47,7 @@ pub(super) async fn guardians(
     let plan = context.plan;
     let approvals = &context.assessor.approvals;
     let taken_over = facts.places.taken_over();
-    if required.stacks.is_empty() || taken_over.is_empty() && !plan.steps.iter().any(changes_state) {
+    if required.stacks.is_empty() || taken_over.is_empty() && !plan.steps.iter().any(Step::changes_state) {
         return Ok(BTreeMap::new());
     }
     let inventory = approvals.place_inventory(&plan.project, required).await?;

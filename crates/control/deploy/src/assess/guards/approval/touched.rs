@@ -4,7 +4,6 @@ use super::properties::Properties;
 use crate::assess::GuardContext;
 use crate::locate::Locator;
 use crate::shared::roots::Root;
-use crate::shared::steps::changes_state;
 use formwork_core_model::{
     Action, Catalog as _, InputLeaf, InputPart, Json, Label, LookupRule, NativeId, Path, Row, RowId, StackId,
     Step, StepId, TargetName, Tree, TypeName,
@@ -88,7 +87,7 @@ impl TouchedObjects {
             }
         }
         let mut touched = Self::default();
-        for step in context.plan.steps.iter().filter(|step| changes_state(step)) {
+        for step in context.plan.steps.iter().filter(|step| step.changes_state()) {
             if locator.services.catalog.kind_of(&step.type_name).only_passes_values() {
                 continue;
             }

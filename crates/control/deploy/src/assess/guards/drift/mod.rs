@@ -9,7 +9,7 @@ use crate::observe::drift::DriftFound;
 use crate::prepare::consent::OverwriteConsent;
 use crate::shared::outdated::outdated;
 use crate::shared::request::Intent;
-use crate::shared::steps::{ResourceKey, key_of};
+use crate::shared::steps::ResourceKey;
 use formwork_core_model::{Diagnostic, ErrorCode, Path, Subject, is_target_stack};
 use formwork_services::error::ControlError;
 use std::collections::{BTreeMap, BTreeSet};
@@ -41,7 +41,7 @@ pub(super) async fn check(
             let mut error = context.front_end.drift_error(context, &unforced);
             let drifted: BTreeSet<&ResourceKey> =
                 unforced.iter().map(|overwrite| &overwrite.resource).collect();
-            let steps = context.plan.steps.iter().filter(|step| drifted.contains(&key_of(step)));
+            let steps = context.plan.steps.iter().filter(|step| drifted.contains(&step.key()));
             error.subjects = steps.map(Subject::from_step).collect();
             for cause in &causes {
                 error.message = format!("{} {}.", error.message, cause.message);
