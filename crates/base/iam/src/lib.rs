@@ -12,7 +12,6 @@
 //!   neither a wildcard nor the admin role does.
 //! - An *SRN* is the name of a resource in an access policy. It holds the project, the type and the id.
 
-mod confine;
 mod context;
 mod decide;
 mod document;
