@@ -58,7 +58,6 @@ mod soat_names;
 mod spelling;
 mod state;
 mod subjects;
-mod suggestions;
 mod terraform_flags;
 mod timings;
 mod types;

@@ -4,11 +4,16 @@ use super::family::{Family, family};
 use super::{
     Agent, Command, Global, Parameter, Static, Status, common_flags, emergency, eval_limits, flag_groups,
     formae_habits, help, lock_timeout, only_pkl, other_tools, parallelism, properties, resource,
-    review_source, routed, soat_names, spelling, subjects, suggestions, terraform_flags, timings, verbs,
+    review_source, routed, soat_names, spelling, subjects, terraform_flags, timings, verbs,
 };
+use clap::error::{ContextKind, ContextValue};
 use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand as _};
+use formwork_core_model::Suggest;
 use std::ffi::OsString;
 use std::path::Path;
+
+/// The maximum number of suggested commands.
+const MAX_SUGGESTIONS: usize = 3;
 
 /// A parsed command line.
 #[derive(Debug)]
@@ -94,7 +99,7 @@ pub(crate) fn parse(
     let (mut tree, parameters) = properties::prepare(tree, &mut line, parameters_of)?;
     // A usage error gets a tip if the line has a command or a flag of another tool.
     let matches = tree.try_get_matches_from_mut(&line);
-    let matches = matches.map_err(|error| other_tools::with_tip(suggestions::fewer(error), &tree, &line));
+    let matches = matches.map_err(|error| other_tools::with_tip(fewer_suggestions(error), &tree, &line));
     let matches = matches.map_err(|error| terraform_flags::with_tip(error, &tree, &line));
     let matches = matches.map_err(|error| formae_habits::with_tip(error, &line))?;
     // Generated commands have no derived type, so they are read from the matches directly.
@@ -127,6 +132,28 @@ pub(crate) fn parse(
         cli.command = Static::Agent(Agent::Status(output));
     }
     Ok(Invocation { global: cli.global, command: Command::Static(verbs::complete(cli.command)?) })
+}
+
+/// Keeps only the closest suggestions: there are hundreds of commands, and many have similar names.
+fn fewer_suggestions(mut error: clap::Error) -> clap::Error {
+    let Some(ContextValue::Strings(all)) = error.remove(ContextKind::SuggestedSubcommand) else {
+        return error;
+    };
+    let wrong = match error.get(ContextKind::InvalidSubcommand) {
+        Some(ContextValue::String(wrong)) => wrong.clone(),
+        _ => String::new(),
+    };
+    let mut suggest = Suggest::default();
+    let mut nearest = Vec::new();
+    while nearest.len() < MAX_SUGGESTIONS {
+        let left = all.iter().filter(|name| !nearest.contains(*name)).map(String::as_str);
+        let Some(name) = suggest.nearest(&wrong, left) else { break };
+        nearest.push(name.to_owned());
+    }
+    if !nearest.is_empty() {
+        error.insert(ContextKind::SuggestedSubcommand, ContextValue::Strings(nearest));
+    }
+    error
 }
 
 #[cfg(test)]
@@ -291,5 +318,23 @@ mod tests {
         let line = "f validate-formation --template {} --template-file a.yaml";
         let error = parsed(line).expect_err("two templates").to_string();
         assert!(error.contains("cannot be used with"), "{error}");
+    }
+
+    fn suggested(wrong: &str) -> Vec<String> {
+        let names = ["get-agent", "get-agents-of", "get-agents", "get-agent-tags", "list-agents", "login"];
+        let tree = clap::Command::new("f").subcommands(names.map(clap::Command::new));
+        let error = fewer_suggestions(tree.try_get_matches_from(["f", wrong]).expect_err("no such command"));
+        match error.get(ContextKind::SuggestedSubcommand) {
+            Some(ContextValue::Strings(names)) => names.clone(),
+            _ => Vec::new(),
+        }
+    }
+
+    #[test]
+    fn of_the_commands_that_sound_alike_the_three_nearest_are_suggested() {
+        let found = suggested("get-agnt");
+        assert_eq!(found.first().map(String::as_str), Some("get-agent"));
+        assert!(found.len() <= MAX_SUGGESTIONS, "{found:?}");
+        assert_eq!(suggested("deploy"), Vec::<String>::new());
     }
 }

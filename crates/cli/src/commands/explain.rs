@@ -1,6 +1,5 @@
 //! `explain`: prints the page of an error code. The pages are compiled in.
 
-mod agent_errors;
 mod pages;
 
 use crate::args::Explain;
@@ -8,6 +7,10 @@ use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::ui::json;
 use formwork_core_model::{ErrorCode, OperationErrorCode, Suggest};
+
+/// The agent runtime's error codes. Their pages are generated from a table in the reference documentation.
+const AGENT_ERRORS: &str =
+    include_str!(concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/agent-errors.md"));
 
 /// Prints the page of a code, or without one, every code with its title.
 pub(crate) fn run(arguments: &Explain) -> Result<Exit, CommandError> {
@@ -31,7 +34,7 @@ pub(super) fn page_of(code: &str) -> Result<String, CommandError> {
 /// The page of a code: a compiled-in file, or else one generated from the table of agent errors.
 fn page(code: &str) -> Option<String> {
     let embedded = pages::page(code).or_else(|| pages::provider_page(code));
-    embedded.map(with_short_links).or_else(|| agent_errors::page(code))
+    embedded.map(with_short_links).or_else(|| agent_page(code))
 }
 
 /// Shortens a page's relative links to the manual by dropping their `../docs/` prefix.
@@ -46,13 +49,34 @@ pub(crate) fn codes() -> impl Iterator<Item = &'static str> {
         .iter()
         .map(|code| code.as_str())
         .chain([formwork_core_model::Failure::NOT_READY]);
-    own.chain(providers).chain(agent_errors::codes())
+    own.chain(providers).chain(agent_codes())
 }
 
 /// A page's title: the text after the code on its first line.
 fn title(page: &str) -> &str {
     let line = page.lines().next().unwrap_or_default();
     line.split_once(": ").map_or(line, |(_, title)| title)
+}
+
+/// Each code with its HTTP status, its meaning and its remedy.
+fn agent_rows() -> impl Iterator<Item = [&'static str; 4]> {
+    AGENT_ERRORS.lines().filter_map(|line| {
+        let (code, rest) = line.strip_prefix("| `")?.strip_suffix(" |")?.split_once("` | ")?;
+        let mut cells = rest.split(" | ");
+        Some([code, cells.next()?, cells.next()?, cells.next()?])
+    })
+}
+
+fn agent_codes() -> impl Iterator<Item = &'static str> {
+    agent_rows().map(|[code, ..]| code)
+}
+
+/// Builds the Markdown page of a code from its row in the table.
+fn agent_page(code: &str) -> Option<String> {
+    let [code, status, meaning, remedy] = agent_rows().find(|[known, ..]| *known == code)?;
+    let (first, rest) = meaning.split_at_checked(1)?;
+    let title = first.to_lowercase() + rest;
+    Some(format!("# {code}: {title}\n\nHTTP {status}.\n\n## What to do\n\n{remedy}\n"))
 }
 
 #[cfg(test)]

@@ -45,7 +45,6 @@ mod mcp;
 #[cfg(feature = "terraform")]
 mod module;
 mod names;
-mod nearby;
 mod netrc;
 mod output;
 mod parameter_warnings;

@@ -3,7 +3,7 @@
 use crate::error::{CommandError, PklError, SourceText};
 use crate::ui::style::Styles;
 use crate::ui::{json, say, text};
-use formwork_api::{ApiError, Detail, ErrorDetail, RelatedPlace, SourcePlace};
+use formwork_api::{ApiError, Detail, ErrorDetail, RelatedPlace, SourceLine, SourcePlace};
 use formwork_client::error::EvalError;
 use formwork_core_model::{
     Diagnostic, Diagnostics, ErrorCode, Path, Segment, Severity, SourceFile, SourceMap, SourceRange,
@@ -14,6 +14,8 @@ use formwork_formation::redacted_source;
 use formwork_platform::Platform;
 use owo_colors::OwoColorize as _;
 use serde_json::Value;
+use std::borrow::Cow;
+use std::collections::BTreeMap;
 use std::error::Error;
 
 /// Prints an error and its causes on stderr. For a script, an error response from the server is printed as JSON, after
@@ -206,7 +208,7 @@ fn print_summary(error: &ApiError) {
 
 /// Prints the details of a response, with the lines of the files that they name.
 pub(crate) fn print_details_in(details: &[Detail], severity: Severity, map: &SourceMap) {
-    let map = super::source_lines::overlaid(map, details);
+    let map = overlaid(map, details);
     for detail in details {
         print_diagnostic(&diagnostic(detail, severity, None), &map);
     }
@@ -230,7 +232,7 @@ pub(crate) fn print_details(details: &[Detail], severity: Severity, source: Opti
     let masked = |source: &SourceText| redacted_source(&source.text, &*Platform::catalog()).into_owned();
     let files = source.map(|source| SourceFile::new(source.name.as_str(), masked(source)));
     let map = SourceMap { files: files.into_iter().collect(), ..SourceMap::default() };
-    let map = super::source_lines::overlaid(&map, details);
+    let map = overlaid(&map, details);
     for detail in details {
         print_diagnostic(&diagnostic(detail, severity, source), &map);
     }
@@ -304,6 +306,40 @@ fn place(location: &SourcePlace, source: Option<&SourceText>) -> Option<SourceRa
     let SourcePlace { ref file, line, column, end_line, end_column } = *location;
     let file = file.as_deref().or(source.map(|source| source.name.as_str()))?;
     Some(SourceRange { file: file.into(), line, column, end_line, end_column })
+}
+
+/// The template with the source lines of these details.
+///
+/// The client masks every property of the types that it does not know. The server knows those types, so it sends the
+/// lines of an error with its own, narrower masking, and they are laid over the client's masks.
+fn overlaid<'m>(map: &'m SourceMap, details: &[Detail]) -> Cow<'m, SourceMap> {
+    let mut parts: BTreeMap<u32, Vec<&SourceLine>> = BTreeMap::new();
+    for part in details.iter().flat_map(|detail| &detail.source_lines) {
+        parts.entry(part.line).or_default().push(part);
+    }
+    let [file] = map.files.as_slice() else { return Cow::Borrowed(map) };
+    if parts.is_empty() {
+        return Cow::Borrowed(map);
+    }
+    let mut text = String::with_capacity(file.text.len());
+    for (line, number) in file.text.split_inclusive('\n').zip(1..) {
+        let Some(parts) = parts.get(&number) else {
+            text.push_str(line);
+            continue;
+        };
+        let mut letters: Vec<char> = line.chars().collect();
+        for part in parts {
+            let places = letters.iter_mut().skip(part.column.saturating_sub(1) as usize);
+            // Only masks are replaced, so the server cannot change the user's text.
+            for (place, letter) in places.zip(part.text.chars()) {
+                if *place == '*' && letter != '\n' {
+                    *place = letter;
+                }
+            }
+        }
+        text.extend(letters);
+    }
+    Cow::Owned(SourceMap { files: vec![SourceFile::new(file.name.clone(), text)], ..SourceMap::default() })
 }
 
 #[cfg(test)]

@@ -40,7 +40,6 @@ mod releases;
 pub(crate) mod restore;
 pub(crate) mod review;
 pub(crate) mod server_name;
-pub(crate) mod source_lines;
 pub(crate) mod style;
 pub(crate) mod sync;
 pub(crate) mod table;

@@ -1,7 +1,6 @@
 //! `plugin init` and `plugin go-sdk`: write source trees atomically.
 
 use crate::args::{PluginGoSdk, PluginInit, PluginLanguage};
-use crate::commands::nearby;
 use crate::error::{CommandError, PluginError};
 use crate::exit::Exit;
 use crate::ui::{json, text};
@@ -9,7 +8,7 @@ use formwork_diagnostics::clean;
 use formwork_plugin_scaffold::{File, Name, Source, files, go_files, go_sdk, go_sdk_modules};
 use std::fs;
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::{Component, Path, PathBuf};
 
 /// `plugin init`: writes the source tree of a new plugin in Rust or Go, and prints the next steps.
 pub(super) fn run(arguments: &PluginInit) -> Result<Exit, CommandError> {
@@ -72,7 +71,7 @@ fn checkout(root: &Path, directory: &Path) -> Result<PathBuf, CommandError> {
     }
     let parent = parent_of(directory);
     fs::create_dir_all(parent).map_err(CommandError::writing(directory))?;
-    let way = nearby::path_from(parent, root).map_err(unread)?;
+    let way = path_from(parent, root).map_err(unread)?;
     // The path starts at the parent, and the plugin's directory is one level deeper.
     Ok(if way.is_absolute() { way } else { Path::new("..").join(way) })
 }
@@ -115,4 +114,42 @@ fn is_taken(error: &io::Error) -> bool {
         error.kind(),
         io::ErrorKind::AlreadyExists | io::ErrorKind::DirectoryNotEmpty | io::ErrorKind::NotADirectory
     )
+}
+
+/// The path from the directory `from` to `to`, both of which must exist. It is relative unless they share only the file
+/// system's root, so that files can be moved or shared together with the paths that they refer to.
+///
+/// # Errors
+/// Either path cannot be resolved.
+fn path_from(from: &Path, to: &Path) -> io::Result<PathBuf> {
+    Ok(between(&fs::canonicalize(from)?, &fs::canonicalize(to)?))
+}
+
+/// Like [`path_from`], for two canonical paths.
+fn between(from: &Path, to: &Path) -> PathBuf {
+    let common = from.components().zip(to.components()).take_while(|(one, other)| one == other).count();
+    if common <= 1 {
+        return to.to_owned();
+    }
+    let up = from.components().skip(common).map(|_| Component::ParentDir);
+    let way: PathBuf = up.chain(to.components().skip(common)).collect();
+    if way.as_os_str().is_empty() { PathBuf::from(".") } else { way }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_way_is_relative_where_there_is_something_in_common() {
+        for (from, to, way) in [
+            ("/home/me/site", "/home/me/.data/local/schema", "../.data/local/schema"),
+            ("/home/me", "/home/me/data", "data"),
+            ("/home/me/a/b", "/home/me", "../.."),
+            ("/home/me", "/home/me", "."),
+            ("/home/me", "/var/lib/formwork", "/var/lib/formwork"),
+        ] {
+            assert_eq!(between(Path::new(from), Path::new(to)), Path::new(way));
+        }
+    }
 }

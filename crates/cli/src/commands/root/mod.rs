@@ -1,7 +1,6 @@
 //! Terraform root modules that run as they are. Each evaluation packages their files again, so an edit needs no command.
 
 mod backend;
-mod code;
 pub(super) mod ephemeral;
 mod providers;
 mod saved_plan;
@@ -19,13 +18,14 @@ use formwork_client::forma::all::listed_files;
 use formwork_client::project::definition::nearest_project;
 use formwork_client::project::lock::{self, Lock};
 use formwork_client::project::modules;
-use formwork_client::roots::{RootDescription, RootRequest};
+use formwork_client::roots::{RootCode, RootDescription, RootRequest};
 use formwork_config::{DataDir, Environment};
-use formwork_hcl::Configuration;
+use formwork_hcl::{Configuration, Dialect, ModuleCode, REMOTE_STATE};
 use formwork_http::{parse_url, with_causes};
 use formwork_module_install::{Bundle, Fetcher, RootOptions, Store, relative_source};
-use formwork_plugin_terraform::module::checkouts;
+use formwork_plugin_terraform::module::{checkouts, module_paths};
 use formwork_provider_install::{DEFAULT_HOST, Source};
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Once;
 use variables::Variables;
@@ -191,7 +191,7 @@ fn description(request: &RootRequest<'_>) -> Result<RootDescription, CommandErro
             "the root module `{source}` was edited. A person must run `formwork plan` or `formwork validate` first"
         )));
     }
-    let code = code::from_root(&root, &bundle, &variables);
+    let code = root_code(&root, &bundle, &variables);
     Ok(RootDescription {
         reads_states: code
             .modules
@@ -206,4 +206,27 @@ fn description(request: &RootRequest<'_>) -> Result<RootDescription, CommandErro
         outputs: bundle.outputs.into_iter().map(|output| (output.name, output.sensitive)).collect(),
         ..variables.described(&root.configuration)
     })
+}
+
+/// The parsed code of a root, from which the client finds the states that it writes and reads.
+/// Its modules are parsed again only if one of them may read a state.
+fn root_code(root: &Root, bundle: &Bundle, variables: &Variables) -> RootCode {
+    let own = ModuleCode { configuration: root.configuration.clone(), path: ".".to_owned() };
+    let mut modules = BTreeMap::from([(String::new(), own)]);
+    let is_of_module = |path: &str| {
+        let (directory, name) = path.rsplit_once('/').unwrap_or_default();
+        Configuration::is_file(name) && bundle.manifest.calls.iter().any(|call| call.directory == directory)
+    };
+    let mut files = bundle.files.files.iter().filter(|(path, _)| is_of_module(path));
+    if files.any(|(_, file)| String::from_utf8_lossy(&file.content).contains(REMOTE_STATE)) {
+        let paths = module_paths(&bundle.manifest);
+        for call in &bundle.manifest.calls {
+            // The bundle was made from this code, so it parses.
+            if let Ok(Some(configuration)) = bundle.files.configuration(&call.directory, Dialect::OpenTofu) {
+                let path = paths[call.key.as_str()].display().to_string();
+                modules.insert(call.key.clone(), ModuleCode { configuration, path });
+            }
+        }
+    }
+    RootCode { directory: root.directory.clone(), modules, inputs: variables.constants(&root.configuration) }
 }
