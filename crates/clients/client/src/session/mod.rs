@@ -10,7 +10,6 @@
 mod admin_token;
 mod agents;
 mod background;
-mod caller;
 pub mod destination;
 mod device_sign_in;
 mod host;

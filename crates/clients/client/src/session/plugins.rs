@@ -1,12 +1,14 @@
 //! The plugins of this machine, as configured by the environment and `plugins.json`.
 
-use super::locked_plugins;
 use super::sandbox::ServerSandbox;
+use super::{locked_plugins, stores};
 use crate::context::{BoxFuture, Context};
 use crate::error::SessionError;
 use crate::locked_providers::{self, Provenance};
 use crate::packages;
-use formwork_config::{AllowedOnHost, DataDir, Environment, PluginEntry, PluginSettings, Settings};
+use formwork_config::{
+    AllowedOnHost, DataDir, Environment, PluginEntry, PluginSettings, Settings, is_private_variable,
+};
 use formwork_control::{
     HostAccess, HostPaths, HostVariables, InstalledPlugin, PluginTypes, Provider, ProviderVersion,
     VersionChoice,
@@ -21,6 +23,11 @@ use formwork_secret::Secret;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+
+/// The module runner's variable with the directory of the command's project.
+const CHECKOUT: &str = "FORMWORK_PLUGIN_CHECKOUT";
+/// The start of the name under which it gets each of the caller's variables.
+const CALLER_PREFIX: &str = "FORMWORK_PLUGIN_CALLER_";
 
 /// The beginnings of the addresses of providers in the public registries.
 const PUBLIC_REGISTRIES: [&str; 2] = ["registry.opentofu.org/", "registry.terraform.io/"];
@@ -79,7 +86,7 @@ pub(super) fn load_on_host<'a>(
             sandbox.apply_to(&mut settings)?;
         }
         if let Some(command) = command {
-            super::caller::describe(context, command, sandbox.is_some(), &mut settings);
+            describe_caller(context, command, sandbox.is_some(), &mut settings);
         }
         // Loading plugins does not create the data directory.
         let cache = data_dir.exists().then(|| settings.cache.clone());
@@ -326,4 +333,35 @@ pub(crate) fn schemas_where(
     let names = InstalledSchema::plugin_names(&options);
     let names: Vec<&str> = names.iter().map(String::as_str).filter(|name| is_wanted(name)).collect();
     Ok(InstalledSchema::named(&options, &names))
+}
+
+/// Tells the plugin that runs Terraform modules about the command that it serves: its checkout, and its caller's variables.
+/// A command that `is_confined`, an editor and an assistant pass no variables.
+fn describe_caller(context: &Context, settings: &Settings, is_confined: bool, plugins: &mut PluginSettings) {
+    let environment = &mut plugins.plugins.entry(MODULE_RUNNER.to_owned()).or_default().environment;
+    if let Some(project) = context.pkl_project().and_then(|path| path.into_os_string().into_string().ok()) {
+        environment.insert(CHECKOUT.to_owned(), Secret::new(project));
+    }
+    if is_confined || context.confinement.is_some() || !context.shares_variables {
+        return;
+    }
+    let database = stores::postgres_settings(settings);
+    for (name, value) in std::env::vars_os() {
+        let (Ok(name), Ok(value)) = (name.into_string(), value.into_string()) else { continue };
+        let value = Secret::new(value);
+        if !is_own_variable(&name, &value, database.as_ref()) {
+            environment.insert(format!("{CALLER_PREFIX}{name}"), value);
+        }
+    }
+}
+
+/// Whether a variable is one of Formwork's, or has its credential for the state's database or for its collector.
+fn is_own_variable(name: &str, value: &Secret<String>, database: Option<&formwork_libpq::Settings>) -> bool {
+    match name {
+        "PGPASSWORD" => database.is_some_and(|database| database.has_password(value)),
+        "PGSSLPASSWORD" => database.is_some(),
+        _ => {
+            is_private_variable(name) || name.starts_with("OTEL_EXPORTER_OTLP_") && name.ends_with("_HEADERS")
+        }
+    }
 }
