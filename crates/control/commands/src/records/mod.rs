@@ -3,7 +3,6 @@
 
 pub mod address;
 pub mod effects;
-mod formation_outputs;
 pub mod formations;
 pub mod former_addresses;
 pub mod from_rows;

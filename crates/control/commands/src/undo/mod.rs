@@ -13,7 +13,6 @@ mod added;
 mod adjustment;
 mod before;
 mod change;
-mod composed;
 mod declare;
 mod drift;
 mod files;

@@ -3,7 +3,6 @@
 //! A rotation is a draw together with the updates of all resources that use the value.
 
 pub(crate) mod due;
-mod dummy_values;
 mod keepers;
 mod new_bindings;
 pub(crate) mod obstacles;
@@ -27,8 +26,8 @@ use super::{FormaPlanInput, FormaPlanner};
 use due::{PendingRotation, PendingWork};
 use formwork_core_model::generator::{self, GENERATION, ROTATION, is_generator};
 use formwork_core_model::{
-    Certainty, Desired, Expr, Json, Observation, Path, Ref, RefTarget, ResourceDesired, Row, RowId,
-    SecretSlots, SourceRange, StackId, Stored, TypeName,
+    Catalog as _, Certainty, Desired, Expr, Json, Label, Observation, Path, Ref, RefTarget, ResourceDesired,
+    Row, RowId, SecretSlots, SourceRange, StackId, Stored, TypeName,
 };
 use formwork_deploy::shared::steps::ResourceKey;
 use formwork_forma_model::stack_id;
@@ -37,6 +36,7 @@ use formwork_services::error::ControlError;
 use formwork_services::types::catalog::TypeCatalog;
 use formwork_services::types::generator_type::Settings;
 use readers::SecretReader;
+use rotating::generated;
 use std::collections::{BTreeMap, BTreeSet};
 use texts::restore_texts;
 
@@ -108,7 +108,7 @@ impl FormaPlanner {
             matched = matched_rows(&input.request(self));
         }
         secret_only_stores::prepare(input, &self.services.catalog);
-        dummy_values::add(input, &matched, &self.services.catalog).await?;
+        add_dummy_values(input, &matched, &self.services.catalog).await?;
         input.rotations.texts =
             texts::record(&mut input.desired, &input.rows, &self.services.catalog, &self.services.key);
         Ok(())
@@ -202,4 +202,43 @@ pub(crate) fn referent(within: &StackId, reference: &Ref) -> Option<ResourceKey>
     let RefTarget::Resource { stack, type_name: Some(type_name), label } = &reference.to else { return None };
     let stack = stack.as_ref().map_or_else(|| within.clone(), |key| stack_id(&key.project, &key.name));
     Some((stack, type_name.clone(), label.clone()))
+}
+
+/// Adds the dummy values that a provider will be asked about; a key pair can take seconds. `matched` has the index of each
+/// resource's row.
+///
+/// Providers plan with dummy values before the real ones exist.
+async fn add_dummy_values(
+    input: &mut FormaPlanInput,
+    matched: &[Option<usize>],
+    catalog: &TypeCatalog,
+) -> Result<(), ControlError> {
+    let wanted = asked_about(input, catalog);
+    let resources: Vec<_> = input.desired.stacks.iter_mut().flat_map(|stack| &mut stack.resources).collect();
+    for (resource, position) in resources.into_iter().zip(matched) {
+        if !is_generator(&resource.type_name) || resource.handling.dummy_value.is_some() {
+            continue;
+        }
+        let object = position.and_then(|position| input.rows[position].current.as_ref());
+        let draws = object.and_then(|object| generator::generation(&object.sent))
+            != generator::generation(&resource.properties);
+        let Some(declared) = resource.properties.as_plain() else { continue };
+        let Ok(settings) = Settings::read(&resource.type_name, declared) else { continue };
+        if draws && (matches!(settings, Settings::Password(_)) || wanted.contains(&resource.label)) {
+            resource.handling.dummy_value = Some(settings.dummy_value().await?);
+        }
+    }
+    Ok(())
+}
+
+/// The generators whose values reach a resource whose provider takes part in planning.
+fn asked_about(input: &FormaPlanInput, catalog: &TypeCatalog) -> BTreeSet<Label> {
+    let mut generators = BTreeSet::new();
+    for ((_, type_name, _), paths) in generated(input) {
+        let abilities = catalog.abilities_of(&type_name);
+        if abilities.plans || abilities.dry_runs {
+            generators.extend(paths.into_values());
+        }
+    }
+    generators
 }

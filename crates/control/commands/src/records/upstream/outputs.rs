@@ -1,6 +1,6 @@
 //! The values of outputs, in a form in which recorded, present and planned ones can be compared.
 
-use crate::records::formation_outputs::settled_outputs;
+use crate::records::formations::{FormationDoc, FormationStatus};
 use crate::records::stacks::StackDoc;
 use crate::records::stacks::outputs::{
     StackRows, load_stack, public_declaration, refers_to_secret, resolved, row_of, shown,
@@ -9,7 +9,7 @@ use formwork_core_model::escaping::{unescaped, unescaped_key};
 use formwork_core_model::{Expr, Json, Operand, ProjectId, Ref, RefTarget, references_in, same};
 use formwork_forma_model::{Lookup, LookupKind, stack_id};
 use formwork_services::error::ControlError;
-use formwork_store_core::{Reader, Record as _};
+use formwork_store_core::{Reader, Record as _, UniqueKey};
 use std::collections::BTreeMap;
 
 /// A formation stores this in place of a secret output.
@@ -200,6 +200,19 @@ impl PresentOutputs {
     pub(super) fn names(&self) -> impl Iterator<Item = &str> {
         self.values.keys().map(String::as_str)
     }
+}
+
+/// The stored outputs of a formation, which are null if it does not exist. `None` until its last deploy has succeeded.
+async fn settled_outputs(
+    reader: &dyn Reader,
+    project: &ProjectId,
+    name: &str,
+) -> Result<Option<Json>, ControlError> {
+    let key = UniqueKey { key: "name".to_owned(), value: name.to_owned() };
+    let Some(record) = FormationDoc::find(reader, Some(project), &key).await? else {
+        return Ok(Some(Json::Null));
+    };
+    Ok((record.doc.status == FormationStatus::Active).then(|| record.doc.outputs.unwrap_or_default()))
 }
 
 #[cfg(test)]
