@@ -1,12 +1,13 @@
 //! Keeps an object from being deleted while unfinished work still needs it.
 
 mod needs;
-mod unfinished;
 
+use crate::automation::queue::{self, Kind};
 use crate::findings::Refusal;
+use crate::marks::{PAUSED, UNFINISHED_RUN, marked};
 use crate::registry;
 use formwork_core_model::{ErrorCode, NativeId, ProjectId};
-use formwork_store_core::{DomainError, DomainTx, InUse, StoredObject};
+use formwork_store_core::{DomainError, DomainTx, InUse, Link, ListQuery, StoredObject};
 use needs::Needs;
 use serde_json::json;
 use std::collections::BTreeSet;
@@ -80,7 +81,7 @@ fn find(
     doomed: &[StoredObject],
     changing: &BTreeSet<String>,
 ) -> Result<Vec<InUse>, DomainError> {
-    let work = unfinished::all(tx, project)?;
+    let work = unfinished_work(tx, project)?;
     let mut needs = Needs::new(changing);
     // For each doomed object, the records of work that need it.
     let mut users = vec![Vec::new(); doomed.len()];
@@ -118,4 +119,28 @@ pub(crate) fn among(
         doomed.extend(found.filter(|object| can_be_needed(&object.type_name)));
     }
     if doomed.is_empty() { Ok(Vec::new()) } else { find(tx, project, &doomed, changing) }
+}
+
+/// The runs, paused generations, pending approvals, queued firings and open tasks of a project.
+///
+/// The project's history is not read. Unfinished records have a mark: a link in the store's index, by which they can be listed.
+fn unfinished_work(tx: &mut dyn DomainTx, project: &ProjectId) -> Result<Vec<StoredObject>, DomainError> {
+    let mut all = Vec::new();
+    for (type_name, mark) in
+        [("orchestration_run", UNFINISHED_RUN), ("generation", PAUSED), ("approval", PAUSED)]
+    {
+        all.extend(tx.list(&marked(type_name, mark, usize::MAX).in_project(project))?.items);
+    }
+    for kind in [Kind::EvalRun, Kind::Firing] {
+        for entry in queue::of_kind(tx, kind)? {
+            let record = tx.get(&entry.record)?.filter(|record| record.project.as_ref() == Some(project));
+            // The deletes of a destroy or a rollback cause events, whose firings must not keep it from ending.
+            all.extend(record.filter(|record| record.doc["properties"]["source"] != "event"));
+        }
+    }
+    for workflow in tx.list(&ListQuery::of_type("workflow").in_project(project))?.items {
+        let linked = Some(Link { field: "open_in".to_owned(), to: workflow.id });
+        all.extend(tx.list(&ListQuery { linked, ..ListQuery::of_type("task").in_project(project) })?.items);
+    }
+    Ok(all)
 }

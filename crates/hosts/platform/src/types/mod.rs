@@ -36,7 +36,6 @@ pub(crate) mod trigger_firing;
 pub(crate) mod version;
 pub(crate) mod webhook;
 pub(crate) mod webhook_delivery;
-mod webhook_url;
 pub(crate) mod workflow;
 
 use crate::findings::Findings;
