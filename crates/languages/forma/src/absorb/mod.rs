@@ -4,7 +4,6 @@ mod additions;
 mod documents;
 mod drafts;
 mod edits;
-mod origins;
 mod syntax;
 mod verify;
 
