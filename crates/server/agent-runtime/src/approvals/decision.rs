@@ -1,7 +1,6 @@
 //! Stores the decision on an approval: approved, rejected or expired. A decision on an agent's tool call also starts
 //! a follow-up generation, which is a new run of the agent that makes the call or is told why it did not run.
 
-use super::dispatch;
 use crate::generation::{self, Decided, FollowUp};
 use crate::guardrails::approvals::{APPROVAL, Resolution, Waiting};
 use crate::guardrails::{Approval, ApprovalSubject, Status};
@@ -156,7 +155,33 @@ impl Decision {
         ensure_pending(&approval)?;
         self.permit.map_or(Ok(()), |permit| tx.audit(permit))?;
         let approval = self.resolution.write(tx, &approval)?;
-        dispatch::decided(tx, &approval)?;
+        pass_on(tx, &approval)?;
         Ok(approval)
     }
+}
+
+/// Passes a decision to the orchestration run or workflow task that waits for it, in the transaction that stores it.
+/// Every approval, rejection and expiry comes here once, and an error refuses the decision. An agent's follow-up generation
+/// has its record by now, and runs after the commit.
+fn pass_on(tx: &mut Tx<'_>, record: &Record) -> Result<()> {
+    let approval: Approval = record.properties()?;
+    match &approval.subject {
+        // No run waits for this call; only the agent's follow-up generation does.
+        ApprovalSubject::ToolCall { orchestration_run_id: None, .. } => Ok(()),
+        ApprovalSubject::ToolCall { orchestration_run_id: Some(run), .. }
+        | ApprovalSubject::Node { orchestration_run_id: run, .. } => {
+            crate::jobs::wake_run(tx, &record.project, run, approval.status == Status::Approved)
+        }
+        ApprovalSubject::TaskTransition { .. } => crate::jobs::tasks::pass_on(tx, &record.id, &approval),
+    }
+}
+
+/// Continues the orchestration run that waits for a stored decision. It runs in this process, so no worker is needed.
+pub(super) async fn continue_waiting_run(runtime: &Runtime, record: &Record) -> Result<()> {
+    if let ApprovalSubject::ToolCall { orchestration_run_id: Some(run), .. }
+    | ApprovalSubject::Node { orchestration_run_id: run, .. } = record.properties::<Approval>()?.subject
+    {
+        crate::jobs::continue_run(runtime, record.project.clone(), run).await;
+    }
+    Ok(())
 }

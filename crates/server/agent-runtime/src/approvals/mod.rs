@@ -4,7 +4,6 @@
 //! on it. The `guardrails` module creates these records.
 
 mod decision;
-mod dispatch;
 
 use crate::guardrails::approvals::{APPROVAL, Resolution, Waiting};
 use crate::guardrails::{Approval, Status};
@@ -148,6 +147,6 @@ async fn reject(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
 
 /// Continues the run that waited for the decision, if any, and responds with the approval.
 async fn answer(runtime: &Runtime, decided: &Record) -> Result<Reply> {
-    dispatch::afterwards(runtime, decided).await?;
+    decision::continue_waiting_run(runtime, decided).await?;
     Ok(Reply::Json(200, decided.shown()?))
 }

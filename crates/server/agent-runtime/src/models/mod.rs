@@ -11,7 +11,6 @@ mod image;
 mod protocols;
 mod provider;
 mod reasoning;
-mod replay;
 mod request;
 mod routing;
 mod schemas;

@@ -1,7 +1,7 @@
 //! Converts a conversation to the turns that one protocol accepts, whichever providers produced its messages. No I/O.
 
-use super::reasoning::Block;
-use super::{Image, Message, replay};
+use super::reasoning::{Block, Part, Reasoning};
+use super::{Image, Message, ToolCall};
 use formwork_model::{Json, sha256_hex};
 use std::collections::{HashMap, HashSet};
 
@@ -85,7 +85,7 @@ pub(super) fn turns(messages: &[Message], style: Style<'_>) -> Vec<Turn> {
             let own = reasoning
                 .as_ref()
                 .filter(|reasoning| style.origin.is_some_and(|origin| reasoning.is_from(origin)));
-            let mut blocks = replay::blocks(content, tool_calls, own);
+            let mut blocks = stored_blocks(content, tool_calls, own);
             for block in &mut blocks {
                 let Block::Call { id, name, .. } = block else { continue };
                 let stored = id.clone();
@@ -112,10 +112,55 @@ pub(super) fn turns(messages: &[Message], style: Style<'_>) -> Vec<Turn> {
     turns.collect()
 }
 
+/// Converts a stored tool call to a block.
+fn call_block(call: &ToolCall, extra: Json) -> Block {
+    // Providers parse the arguments again, and would reject a model's malformed ones.
+    let arguments = if call.args.is_object() { call.args.to_string() } else { "{}".to_owned() };
+    Block::Call { id: call.id.clone(), name: call.tool_name.clone(), arguments, extra }
+}
+
+/// Rebuilds the blocks of a stored answer, in the order that its reasoning data recorded. The stored message takes
+/// precedence, since its text may have been changed and its calls removed.
+fn stored_blocks(mut text: &str, calls: &[ToolCall], reasoning: Option<&Reasoning>) -> Vec<Block> {
+    let parts = reasoning.map_or(&[][..], |reasoning| &reasoning.parts);
+    let last_text = parts.iter().rposition(|part| matches!(part, Part::Text { .. }));
+    let mut blocks = Vec::new();
+    let mut calls = calls.iter().collect::<Vec<_>>();
+    for (index, part) in parts.iter().enumerate() {
+        match part {
+            Part::Thought(data) => blocks.push(Block::Thought(data.clone())),
+            Part::Text { bytes, extra } => {
+                // The last text block takes all remaining text, in case its length has changed.
+                let split = if Some(index) == last_text { None } else { text.split_at_checked(*bytes) };
+                let (own, rest) = split.unwrap_or((text, ""));
+                if !own.is_empty() {
+                    blocks.push(Block::Text { text: own.to_owned(), extra: extra.clone() });
+                }
+                text = rest;
+            }
+            Part::Call { id, extra } => {
+                let at = calls.iter().position(|call| call.id == *id);
+                blocks.extend(at.map(|at| call_block(calls.remove(at), extra.clone())));
+            }
+        }
+    }
+    // Add the text and calls that the reasoning data does not mention, with the text before the calls.
+    if !text.is_empty() {
+        let at = blocks.iter().position(|block| matches!(block, Block::Call { .. }));
+        blocks.insert(at.unwrap_or(blocks.len()), Block::text(text));
+    }
+    blocks.extend(calls.into_iter().map(|call| call_block(call, Json::Null)));
+    // Providers reject a thought that led to nothing.
+    while matches!(blocks.last(), Some(Block::Thought(_))) {
+        blocks.pop();
+    }
+    blocks
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::models::{Reasoning, ToolCall};
+    use serde::Deserialize as _;
     use serde_json::json;
 
     fn step(id: &str, reasoning: Option<Reasoning>) -> [Message; 2] {
@@ -155,5 +200,25 @@ mod tests {
             assert!(sent.iter().all(|id| rule.take(id)), "{sent:?}");
             assert_eq!(sent.iter().collect::<HashSet<_>>().len(), 4);
         }
+    }
+
+    #[test]
+    fn a_stored_answer_gets_its_order_back_and_survives_changes() {
+        let call = ToolCall { id: "c".into(), tool_name: "look".into(), args: json!({ "q": 1 }) };
+        let first = Block::Thought(json!(1));
+        let second = Block::Thought(json!(2));
+        let signed = call_block(&call, json!("signed"));
+        let given =
+            vec![first.clone(), Block::text("Één. "), second.clone(), Block::text("Two."), signed.clone()];
+        let stored = json!(Reasoning::new("here".into(), given.clone()));
+        let reasoning = Reasoning::deserialize(&stored).expect("it reads");
+        let calls = [call];
+        assert_eq!(stored_blocks("Één. Two.", &calls, Some(&reasoning)), given);
+        assert_eq!(
+            stored_blocks("é", &calls, Some(&reasoning)),
+            [first.clone(), Block::text("é"), second, signed]
+        );
+        assert_eq!(stored_blocks("Één. ", &[], Some(&reasoning)), [first, Block::text("Één. ")]);
+        assert_eq!(stored_blocks("Hi", &calls, None), [Block::text("Hi"), call_block(&calls[0], Json::Null)]);
     }
 }

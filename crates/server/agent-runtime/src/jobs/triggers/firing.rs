@@ -3,18 +3,18 @@
 //! A trigger's target is the agent, tool, orchestration or eval that it starts. The lease is this process's exclusive
 //! claim on the firing.
 
-use super::event;
-use super::types::{Fired, Firing, Queued, Started, Status, TargetType, Trigger, TriggerState};
+use super::types::{Fired, Firing, HeldEvent, Queued, Started, Status, TargetType, Trigger, TriggerState};
 use crate::generation::{self, Request};
 use crate::jobs::lease::Lease;
 use crate::jobs::limits::abridged;
 use crate::jobs::worker::wait_for_work;
 use crate::jobs::{ask, authorise_work, call_tool, derived_id, evals, runs};
 use crate::tools::Invocation;
-use crate::{Caller, Code, Error, Lineage, Record, Result, Runtime, StoredCaller, egress};
-use formwork_model::{ErrorCode, Json, Path, Secret};
+use crate::{Caller, Code, Error, Lineage, Record, Result, Runtime, StoredCaller, egress, usage};
+use formwork_model::{ActorId, ErrorCode, Json, Path, ProjectId, Secret};
 use formwork_platform::records::iso;
 use formwork_platform::work::queue;
+use formwork_platform::{Platform, rest_routes, work};
 use formwork_secret::Redactor;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, json};
@@ -154,7 +154,7 @@ async fn admitted_input(
         // Making a trigger inactive must stop a flood that is already queued.
         ensure_active(record, trigger)?;
         let creator = creator(runtime, record, Lineage::default()).await?;
-        event::admit(runtime, &creator, &record.project, &record.id, &held).await?;
+        admit_event(runtime, &creator, &record.project, &record.id, &held).await?;
         input["data"] = held.data.clone();
         let shown = lease.write(runtime, move |tx, firing| {
             // An input that is encrypted as a whole has no such member.
@@ -251,6 +251,50 @@ async fn call(
     let mut output = called.map_err(|error| error.redacted(&secrets))?;
     egress::redact(&secrets, &mut output);
     Ok(output)
+}
+
+/// The permission for reading an event's subject, and the subject's type as policies name it.
+fn read_permission(resource_type: &str) -> Option<(String, &'static str)> {
+    let type_name = match resource_type {
+        "exception" => return Some(("exceptions:GetException".to_owned(), "exception")),
+        "usage_threshold" => return Some(("usage:ListThresholds".to_owned(), "usage")),
+        work::MESSAGE => "conversation",
+        other => other,
+    };
+    let route = rest_routes().iter().find(|route| route.type_name == type_name)?;
+    Some((route.permission(route.get), Platform::srn_type(&type_name.into())?))
+}
+
+/// Checks that the trigger's creator may read the event's subject, and counts the firing against the project's request
+/// quota. The trigger's policy restricts actions, not which events it receives, so `creator` comes without that policy.
+async fn admit_event(
+    runtime: &Runtime,
+    creator: &Caller,
+    project: &ProjectId,
+    trigger: &str,
+    event: &HeldEvent,
+) -> Result<()> {
+    let HeldEvent { resource_type, resource_id, data } = event;
+    // A message is authorised through its conversation.
+    let id = if resource_type == work::MESSAGE { data["conversationId"].as_str() } else { None };
+    let subject = runtime.record(id.unwrap_or(resource_id)).await?;
+    let unknown = || Error::internal(format!("no permission covers events about a {resource_type}"));
+    let (action, srn_type) = read_permission(resource_type).ok_or_else(unknown)?;
+    let is_named =
+        |subject: &Record| Platform::srn_type(&subject.type_name.as_str().into()) == Some(srn_type);
+    // If the subject is deleted or is not a platform object, the permission is needed for its whole type.
+    let may = match subject.filter(is_named) {
+        Some(subject) => creator.may(&action, &subject),
+        None => creator.may_any(&action, project, srn_type),
+    };
+    if !may {
+        let message = format!(
+            "The trigger acts as '{}', who needs {action} to be told of this event.",
+            creator.actor()
+        );
+        return Err(Error::wire(ErrorCode::Forbidden, message));
+    }
+    usage::count_request(runtime, project.clone(), ActorId::from(trigger)).await
 }
 
 #[cfg(test)]

@@ -2,7 +2,6 @@
 //!
 //! The platform creates the firings for events, and [`firing`] runs them all.
 
-mod event;
 mod firing;
 mod types;
 
