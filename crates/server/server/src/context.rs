@@ -34,7 +34,7 @@ pub(crate) async fn surround(request: Request, next: Next) -> Response {
     let began = Instant::now();
     let is_poll = crate::progress::is_poll(&request);
     // The provider versions from the client's lock file apply to everything that this request does.
-    let versions = VersionChoice::locked(crate::provider_versions::read(request.headers()));
+    let versions = VersionChoice::locked(crate::client_headers::provider_versions(request.headers()));
     let requester = crate::parallelism::requester(request.headers(), None);
     let answered = CURRENT.scope(RequestContext { id: id.clone(), traceparent }, async {
         // Each request gets its own share of the targets' limits, apart from scheduled work.

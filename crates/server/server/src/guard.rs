@@ -63,8 +63,8 @@ pub(crate) async fn authenticate(State(app): State<App>, mut request: Request, n
         if let Err(failure) = choose_default_project(&app, &mut caller.0, request.uri()).await {
             return failure.into_response();
         }
-        caller.0.via.report = crate::client_report::read(request.headers()).map(Into::into);
-        caller.0.via.selection = match crate::environment_selection::read(request.headers()) {
+        caller.0.via.report = crate::client_headers::report(request.headers()).map(Into::into);
+        caller.0.via.selection = match crate::client_headers::environment_selection(request.headers()) {
             Ok(selection) => selection.map(Into::into),
             Err(failure) => return failure.into_response(),
         };
