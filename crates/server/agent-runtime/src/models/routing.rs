@@ -225,7 +225,7 @@ impl Models {
                 }));
                 match answered {
                     Ok(completion) => {
-                        let provider = formwork_model::as_text(&json!(target.endpoint.settings.kind));
+                        let provider = target.endpoint.settings.kind.as_str().to_owned();
                         let tokens = completion.tokens;
                         let used = ModelUse { ai_provider_id, provider, model, tokens };
                         let routing = self.routing(Some(index), fallbacks, &attempts);

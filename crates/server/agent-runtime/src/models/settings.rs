@@ -3,10 +3,10 @@
 use crate::{Code, Error, Record, Result};
 use formwork_model::{Json, Secret};
 use formwork_platform::models::RESERVED_CONFIG;
-use serde::{Deserialize, Deserializer, Serialize};
+use serde::{Deserialize, Deserializer};
 use serde_json::Map;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub(super) enum Kind {
     Openai,
@@ -20,6 +20,24 @@ pub(super) enum Kind {
     Vertex,
     Gateway,
     Custom,
+}
+
+impl Kind {
+    pub(super) fn as_str(self) -> &'static str {
+        match self {
+            Self::Openai => "openai",
+            Self::Anthropic => "anthropic",
+            Self::Google => "google",
+            Self::Xai => "xai",
+            Self::Groq => "groq",
+            Self::Ollama => "ollama",
+            Self::Azure => "azure",
+            Self::Bedrock => "bedrock",
+            Self::Vertex => "vertex",
+            Self::Gateway => "gateway",
+            Self::Custom => "custom",
+        }
+    }
 }
 
 /// A protocol. `config.api` chooses between OpenAI's two.

@@ -70,8 +70,7 @@ fn check_schema(runtime: &Runtime, orchestration: &Record, input: &Json) -> Resu
 
 /// Loads the object that the trigger starts.
 async fn target(runtime: &Runtime, record: &Record, trigger: &Trigger) -> Result<Record> {
-    let type_name = formwork_model::as_text(&json!(trigger.target_type));
-    runtime.get(&record.project, &type_name, &trigger.target_id).await
+    runtime.get(&record.project, trigger.target_type.type_name(), &trigger.target_id).await
 }
 
 /// Restores the caller that a trigger acts as: the credential that last changed its behaviour.

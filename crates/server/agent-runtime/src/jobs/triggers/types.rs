@@ -12,6 +12,17 @@ pub(super) enum TargetType {
     Eval,
 }
 
+impl TargetType {
+    pub(super) fn type_name(self) -> &'static str {
+        match self {
+            Self::Agent => "agent",
+            Self::Orchestration => "orchestration",
+            Self::Tool => "tool",
+            Self::Eval => "eval",
+        }
+    }
+}
+
 /// The properties of a trigger.
 #[derive(Deserialize)]
 pub(super) struct Trigger {
