@@ -14,14 +14,14 @@ use formwork_secret::sha256_of_stream;
 use serde_json::{Map, Value};
 use std::collections::BTreeSet;
 use std::fs::File;
-use std::io::Read as _;
+use std::io::{Read as _, Take};
 use std::path::{Path, PathBuf};
 
 /// The most bytes that are sent with a forma. In Base64 they leave it a third of a request.
 const MAX_BYTES: usize = 32 << 20;
 
-/// The `uploads` of a request. Leaving a file out is no error, since the server may have it or not need it. Its
-/// checksum is sent instead, so that the server does not take another file for it.
+/// The `uploads` of a request. Leaving a file out is no error, since the server may have it or not need it. Of a file
+/// that is too large the checksum is sent, so that the server takes no other for it. Nothing is sent of a private one.
 pub(super) fn for_server(session: &Session, forma: &Forma) -> Option<Value> {
     if session.is_embedded() {
         return None;
@@ -32,12 +32,15 @@ pub(super) fn for_server(session: &Session, forma: &Forma) -> Option<Value> {
     let mut room = MAX_BYTES;
     let mut files = Map::new();
     for path in named(forma) {
-        if let Some(bytes) = read(&path, &own, room) {
-            room -= bytes.len();
-            files.insert(path.to_string_lossy().into_owned(), BASE64_STANDARD.encode(bytes).into());
-        } else if let Some(checksum) = checksum(&path) {
+        let Some(mut file) = open(&path, &own) else { continue };
+        let mut bytes = Vec::new();
+        if file.limit() > room as u64 {
+            let Ok(checksum) = sha256_of_stream(file) else { continue };
             let name = InputFile::checksum_name(&path);
             files.insert(name.to_string_lossy().into_owned(), BASE64_STANDARD.encode(checksum).into());
+        } else if file.read_to_end(&mut bytes).is_ok() {
+            room -= bytes.len();
+            files.insert(path.to_string_lossy().into_owned(), BASE64_STANDARD.encode(bytes).into());
         }
     }
     (!files.is_empty()).then_some(Value::Object(files))
@@ -67,26 +70,18 @@ fn path_in(properties: &Expr, name: &str) -> Option<PathBuf> {
     properties.at(&formwork_core_model::Path::of([name]))?.as_plain()?.as_str().map(PathBuf::from)
 }
 
-/// The bytes of a regular file, unless it is private or has more than `limit`.
-fn read(path: &Path, own: &HostPaths, limit: usize) -> Option<Vec<u8>> {
+/// Opens a regular file that is not private, limited to its present length.
+fn open(path: &Path, own: &HostPaths) -> Option<Take<File>> {
     let real = path.canonicalize().ok()?;
     let length = real.metadata().ok().filter(std::fs::Metadata::is_file)?.len();
     // Such as `.ssh` or `.aws`.
     let is_of_tool = |folder: &Path| PrivateFile::at(folder) == Some(PrivateFile::OfTool);
     let is_private =
         own.is_private(&real) || PrivateFile::at(path).is_some() || real.ancestors().any(is_of_tool);
-    if is_private || length > limit as u64 {
+    if is_private {
         return None;
     }
-    let mut bytes = Vec::new();
-    File::open(&real).ok()?.take(length).read_to_end(&mut bytes).ok()?;
-    Some(bytes)
-}
-
-/// The SHA-256 of a regular file, in hex.
-fn checksum(path: &Path) -> Option<String> {
-    let length = path.metadata().ok().filter(std::fs::Metadata::is_file)?.len();
-    sha256_of_stream(File::open(path).ok()?.take(length)).ok()
+    Some(File::open(&real).ok()?.take(length))
 }
 
 #[cfg(test)]
@@ -95,7 +90,7 @@ mod tests {
     use std::fs;
 
     #[test]
-    fn only_a_regular_file_that_fits_and_is_not_private_is_read() {
+    fn only_a_regular_file_that_is_not_private_is_read() {
         let folder = tempfile::tempdir().expect("made");
         let at = |name: &str| folder.path().join(name);
         for directory in ["data", ".aws"] {
@@ -107,11 +102,10 @@ mod tests {
         std::os::unix::fs::symlink(at("data/state"), at("link.zip")).expect("linked");
         let own = HostPaths::new(vec![at("data")], Vec::new());
 
-        assert_eq!(read(&at("app.zip"), &own, 4), Some(b"four".to_vec()));
-        assert_eq!(read(&at("app.zip"), &own, 3), None);
-        assert_eq!(checksum(&at("app.zip")), Some(formwork_model::sha256_hex(b"four")));
+        let file = open(&at("app.zip"), &own).expect("opened");
+        assert_eq!((file.limit(), std::io::read_to_string(file).expect("read").as_str()), (4, "four"));
         for name in ["", "missing", "data/state", "link.zip", ".aws/config", ".env"] {
-            assert_eq!(read(&at(name), &own, MAX_BYTES), None, "{name}");
+            assert!(open(&at(name), &own).is_none(), "{name}");
         }
     }
 }

@@ -126,7 +126,7 @@ impl LocalFiles<'_> {
             return Ok(());
         }
         Err(ControlError::validation(format!(
-            "`{}`, which `{}` uploads, is too large or too private to send, and the server has another file at that path. \
+            "`{}`, which `{}` uploads, is too large to send, and the server has another file at that path. \
              Put yours there.",
             file.name, step.label
         )))
