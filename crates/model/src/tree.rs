@@ -100,13 +100,18 @@ impl<L> Tree<L> {
 
     /// Its leaves, in the order of [`for_each_leaf`](Self::for_each_leaf).
     pub fn leaves(&self) -> std::vec::IntoIter<&L> {
-        let leaves = match self {
-            Self::Plain(_) => Vec::new(),
-            Self::Leaf(leaf) => vec![leaf],
-            Self::Array(items) => items.iter().flat_map(Self::leaves).collect(),
-            Self::Object(members) => members.values().flat_map(Self::leaves).collect(),
-        };
+        let mut leaves = Vec::new();
+        self.add_leaves(&mut leaves);
         leaves.into_iter()
+    }
+
+    fn add_leaves<'a>(&'a self, leaves: &mut Vec<&'a L>) {
+        match self {
+            Self::Plain(_) => {}
+            Self::Leaf(leaf) => leaves.push(leaf),
+            Self::Array(items) => items.iter().for_each(|item| item.add_leaves(leaves)),
+            Self::Object(members) => members.values().for_each(|member| member.add_leaves(leaves)),
+        }
     }
 
     fn walk(&self, path: &mut Path, visit: &mut impl FnMut(&Path, &L)) {
