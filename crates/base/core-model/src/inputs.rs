@@ -31,11 +31,6 @@ pub enum InputLeaf {
 }
 
 impl InputLeaf {
-    /// Visits its references, in order.
-    pub fn for_each_ref(&self, visit: &mut dyn FnMut(&BoundRef)) {
-        self.references().for_each(visit);
-    }
-
     /// The references in it.
     pub fn references(&self) -> impl Iterator<Item = &BoundRef> {
         let own = if let Self::Ref(bound) = self { Some(bound) } else { None };

@@ -220,9 +220,9 @@ fn references(
     let schema = plan.types.get(&step.type_name).map(|pinned| &pinned.schema);
     inputs.for_each_leaf(&mut |path, leaf| {
         let kind = schema.map_or(EdgeKind::Dependency, |schema| schema.edge_kind(path));
-        leaf.for_each_ref(&mut |reference| {
+        for reference in leaf.references() {
             found.extend(index_of_row.get(&reference.row).map(|to| (*to, kind.into())));
-        });
+        }
     });
     found
 }

@@ -198,10 +198,14 @@ fn may_be_limited(request: &PlanRequest<'_>, question: &Question) -> bool {
 /// Whether a declaration refers to a resource of another declared stack.
 fn has_reference_between_stacks(desired: &Desired) -> bool {
     desired.stacks.iter().any(|stack| {
-let is_other_stack = |key: &StackKey| *key != stack.key && desired.stacks.iter().any(|other| other.key == *key);
-let mut references = stack.resources.iter().flat_map(|resource| references_in(&resource.properties));
-references.any(|reference| matches!(&reference.to, RefTarget::Resource { stack: Some(key), .. } if is_other_stack(key)))
-})
+        let is_other_stack =
+            |key: &StackKey| *key != stack.key && desired.stacks.iter().any(|other| other.key == *key);
+        let mut references = stack.resources.iter().flat_map(|resource| references_in(&resource.properties));
+        references.any(|reference| match &reference.to {
+            RefTarget::Resource { stack: Some(key), .. } => is_other_stack(key),
+            _ => false,
+        })
+    })
 }
 
 /// Marks the declared settings of a question's target as ones that may be used only in a sandbox.

@@ -53,7 +53,6 @@ impl Observer {
     /// Asks a plugin which other objects are lost with the deleted ones. Its texts are redacted and truncated.
     pub(crate) async fn contents(
         &self,
-
         plugin: &dyn ResourcePlugin,
         target: &Endpoint,
         objects: Vec<ManagedObject>,

@@ -17,7 +17,6 @@ impl Observer {
     /// plugin gets no target and calls no provider, so the rate limit does not apply.
     pub(crate) async fn identities(
         &self,
-
         plugin: &dyn ResourcePlugin,
         resources: Vec<ResourceProperties>,
     ) -> Result<Vec<ObjectIdentity>, Failure> {

@@ -42,7 +42,6 @@ impl Observer {
     pub(crate) async fn scope_from(
         &self,
         plugin: &dyn ResourcePlugin,
-
         target: &Endpoint,
         share: Share,
     ) -> Result<Scope, Failure> {

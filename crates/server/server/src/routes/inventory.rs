@@ -23,9 +23,8 @@ const SLICE: [Parameter; 2] = [
 ];
 
 pub(crate) fn endpoints() -> Vec<Endpoint> {
-    let route = |path, id: &str, summary: &str, handler| Endpoint::new(path, id, summary, handler);
     let inventory = |path, id: &str, summary: &str, schema: &str, handler| {
-        route(path, id, summary, handler)
+        Endpoint::new(path, id, summary, handler)
             .permission("stacks:ListStacks")
             .query([PROJECT, QUERY])
             .answers(200, list_of(schema))
@@ -65,7 +64,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             get(summary),
         )
         .query(SLICE),
-        route(
+        Endpoint::new(
             "/resources/by-ksuid/{resource_id}",
             "getStackResource",
             "Get a resource by its id",
@@ -75,12 +74,12 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         .query([PROJECT])
         .returns::<wire::ListedResource>(200)
         .refuses(&[400, 401, 403, 404]),
-        route("/stats", "getStats", "Count stacks, resources and targets", get(stats))
+        Endpoint::new("/stats", "getStats", "Count stacks, resources and targets", get(stats))
             .permission("stacks:ListStacks")
             .query([PROJECT])
             .returns::<wire::Stats>(200)
             .refuses(&[400, 401, 403]),
-        route(
+        Endpoint::new(
             "/stats/providers",
             "listProviderUses",
             "List the versions of providers that stacks use",
@@ -90,16 +89,21 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         .query([PROJECT])
         .returns_list::<wire::ProviderUse>()
         .refuses(&[400, 401, 403]),
-        route("/plugins", "listPlugins", "List the installed plugins", get(plugins))
+        Endpoint::new("/plugins", "listPlugins", "List the installed plugins", get(plugins))
             .returns_list::<wire::InstalledPlugin>()
             .refuses(&[400, 401]),
-        route("/plugins/{name}", "getPlugin", "Get an installed plugin", get(plugin))
+        Endpoint::new("/plugins/{name}", "getPlugin", "Get an installed plugin", get(plugin))
             .returns::<wire::InstalledPlugin>(200)
             .refuses(&[400, 401, 404]),
-        route("/plugins/{name}/schema", "getPluginSchema", "Get a plugin's Pkl schema", get(plugin_schema))
-            .query([DIGEST])
-            .returns::<wire::PluginSchema>(200)
-            .refuses(&[400, 401, 404]),
+        Endpoint::new(
+            "/plugins/{name}/schema",
+            "getPluginSchema",
+            "Get a plugin's Pkl schema",
+            get(plugin_schema),
+        )
+        .query([DIGEST])
+        .returns::<wire::PluginSchema>(200)
+        .refuses(&[400, 401, 404]),
     ]
 }
 

@@ -23,7 +23,8 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     let flag =
         |name: &str| serde_json::json!({ "type": "object", "properties": { name: { "type": "boolean" } } });
     vec![
-        Endpoint::new(PATH,
+        Endpoint::new(
+            PATH,
             "offerModuleCode",
             "Whether the server needs a module's code",
             get(ask),
@@ -32,7 +33,8 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         .query([PROJECT, TARGET])
         .answers(200, flag("needed"))
         .refuses(&[400, 401, 403, 404]),
-        Endpoint::new(PATH,
+        Endpoint::new(
+            PATH,
             "sendModuleCode",
             "Store a module's code, if it is needed",
             put(send),

@@ -122,15 +122,9 @@ async fn submit(Admitted { app, principal, query }: Admitted, request: Request) 
     };
     let control = app.control.clone();
     if is_unchanged {
-        return json(
-            StatusCode::OK,
-            &wire::SupersededReviews {
-                supersedes: detached(async move {
-                    control.reviews.submit_unchanged(&principal, submission).await
-                })
-                .await?,
-            },
-        );
+        let supersedes =
+            detached(async move { control.reviews.submit_unchanged(&principal, submission).await }).await?;
+        return json(StatusCode::OK, &wire::SupersededReviews { supersedes });
     }
     let review =
         detached(async move { control.reviews.submit(&principal, submission, formae::shown).await }).await?;

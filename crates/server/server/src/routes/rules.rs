@@ -17,24 +17,23 @@ const STORE: &str = "rules:StoreRule";
 const TESTED: usize = 1_000;
 
 pub(crate) fn endpoints() -> Vec<Endpoint> {
-    let route = |path: &str, id: &str, summary: &str, handler| Endpoint::new(path, id, summary, handler);
     vec![
-        route("/rules", "listRules", "List the rules that every plan must pass", get(list))
+        Endpoint::new("/rules", "listRules", "List the rules that every plan must pass", get(list))
             .permission("rules:ListRules")
             .query([PROJECT])
             .returns_list::<wire::Rule>()
             .refuses(&[400, 401, 403]),
-        route("/rules", "storeRule", "Store or replace a rule", post(store))
+        Endpoint::new("/rules", "storeRule", "Store or replace a rule", post(store))
             .permission(STORE)
             .takes::<wire::StoreRule>()
             .returns::<wire::Rule>(200)
             .refuses(&[400, 401, 403, 404, 409, 413]),
-        route("/rules/{name}", "deleteRule", "Remove a stored rule", delete(remove))
+        Endpoint::new("/rules/{name}", "deleteRule", "Remove a stored rule", delete(remove))
             .permission("rules:DeleteRule")
             .query([PROJECT])
             .answers_nothing()
             .refuses(&[400, 401, 403, 404, 409]),
-        route("/rule-tests", "testRule", "Run a rule over past plans", post(test))
+        Endpoint::new("/rule-tests", "testRule", "Run a rule over past plans", post(test))
             .permission("rules:TestRule")
             .takes::<wire::TestRule>()
             .returns::<wire::RuleTest>(200)

@@ -8,8 +8,8 @@ use crate::records::stacks::settings::SettingChange;
 use crate::records::stacks::{STACK, StackDoc, stacks_with};
 use crate::records::values::means;
 use formwork_core_model::{
-    Action, DeletionPolicy, Inputs, Operand, OperationKind, Plan, PlannedStack, Ref, Row, RowId, RowRef,
-    StackId, Step, StoredLeaf, is_target_stack,
+    Action, DeletionPolicy, InputLeaf, Inputs, Operand, OperationKind, Plan, PlannedStack, Ref, Row, RowId,
+    RowRef, StackId, Step, StoredLeaf, is_target_stack,
 };
 use formwork_deploy::shared::steps::deletes_for_good;
 use formwork_engine_core::{resolve_outputs, shown_by};
@@ -204,10 +204,7 @@ impl UserFinder<'_> {
 
     /// Whether the plan changes a value that the output of a formation refers to.
     fn may_change(&self, inputs: &Inputs, rows: &[Row]) -> bool {
-        let mut bound = Vec::new();
-        inputs
-            .for_each_leaf(&mut |_, leaf| leaf.for_each_ref(&mut |reference| bound.push(reference.clone())));
-        bound.iter().any(|bound| {
+        inputs.leaves().flat_map(InputLeaf::references).any(|bound| {
             let row = rows.iter().find(|row| Some(&row.id) == bound.row.existing());
             row.is_none_or(|row| self.new_value_in(row, &bound.reference).is_some())
         })

@@ -47,16 +47,22 @@ impl<'a> Checks<'_, 'a> {
             return;
         }
         resource.properties.for_each_leaf(&mut |path, leaf| {
-            if leaf.parts().is_empty() { return; }
+            if leaf.parts().is_empty() {
+                return;
+            }
             // The target's type has rejected the references that are marked as secret.
             let mut references: Vec<Ref> = leaf.references().into_iter().cloned().collect();
-references.retain(|reference| reference.visibility == Visibility::Clear);
+            references.retain(|reference| reference.visibility == Visibility::Clear);
             let full = resource.properties_path.join(path);
             if declared_at(properties, path).is_some_and(|value| value.as_plain().is_none())
                 && self.index.leads_to_secret(case.node.stack, &references)
                 && self.found.errors().all(|found| found.path != full)
             {
-                let message = format!("`{}.{path}` embeds a secret, but a secret in a target's configuration must be a whole value", resource.label);
+                let message = format!(
+                    "`{}.{path}` embeds a secret, but a secret in a target's configuration must be \
+                     a whole value",
+                    resource.label
+                );
                 let error = self.index.property_error(resource, path, ErrorCode::InvalidValue, message);
                 self.found.push(error.hint("refer to a property that holds the whole value"));
             }
