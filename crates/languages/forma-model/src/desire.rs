@@ -177,11 +177,12 @@ fn without_implied(mut lifecycle: Lifecycle, properties: &Expr, is_group: bool) 
     for leaf in properties.leaves() {
         let implies = match leaf {
             ExprLeaf::Ref(_) => !is_group,
-            ExprLeaf::Once(_) => false,
-            _ => true,
+            ExprLeaf::Template(_) | ExprLeaf::Formula(..) => true,
+            ExprLeaf::Once(_) | ExprLeaf::Secret(_) | ExprLeaf::KeepPrevious => false,
         };
         if implies {
-            lifecycle.depends_on.retain(|on| leaf.references().iter().all(|reference| reference.to != *on));
+            let references = leaf.references();
+            lifecycle.depends_on.retain(|on| references.iter().all(|reference| reference.to != *on));
         }
     }
     lifecycle

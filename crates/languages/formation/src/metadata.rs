@@ -1,18 +1,18 @@
 //! Checks the static metadata of a formation. Unlike the template's `metadata` block, it is never substituted.
 
 use crate::expression::expression_kind;
-use formwork_core_model::{Diagnostic, ErrorCode, Json, Path};
+use formwork_core_model::{Diagnostic, ErrorCode, Json, Path, Segment};
 
 /// Finds the `ref`, `param` and `sub` expressions in static metadata, at any depth; the control
 /// plane answers them with `FORMATION_INVALID_METADATA`.
 pub fn check_static_metadata(metadata: &Json) -> Vec<Diagnostic> {
     let mut found = Vec::new();
-    walk(metadata, &Path::of(["metadata"]), &mut found);
+    walk(metadata, &mut Path::of(["metadata"]), &mut found);
     found
 }
 
 /// Adds an error to `found` for each such expression in a value.
-fn walk(value: &Json, path: &Path, found: &mut Vec<Diagnostic>) {
+fn walk(value: &Json, path: &mut Path, found: &mut Vec<Diagnostic>) {
     if let Some(kind) = expression_kind(value).filter(|kind| *kind != "ref_attr") {
         let message = format!(
             "`{kind}` expressions are not allowed in the formation `metadata` field. Put deploy-time \
@@ -25,12 +25,16 @@ fn walk(value: &Json, path: &Path, found: &mut Vec<Diagnostic>) {
     match value {
         Json::Array(items) => {
             for (index, item) in items.iter().enumerate() {
-                walk(item, &path.index(index), found);
+                path.push(Segment::Index(index));
+                walk(item, path, found);
+                path.pop();
             }
         }
         Json::Object(members) => {
             for (key, member) in members {
-                walk(member, &path.key(key.as_str()), found);
+                path.push(Segment::Key(key.as_str().into()));
+                walk(member, path, found);
+                path.pop();
             }
         }
         _ => {}

@@ -140,7 +140,7 @@ impl Walk<'_, '_, '_> {
         let Some(drawn) = self.drawn.filter(|drawn| !drawn.is_empty()) else { return };
         for resource in &forma.resources {
             let mut found = Vec::new();
-            find_random(&resource.properties, &Path::root(), drawn, &mut found);
+            find_random(&resource.properties, &mut Path::root(), drawn, &mut found);
             let base = formwork_forma_model::properties_path(&resource.path);
             for path in found {
                 let message = "This random value changes on every apply";
@@ -240,7 +240,6 @@ impl Walk<'_, '_, '_> {
             .flat_map(|resource| resource.lifecycle.depends_on.iter().map(|on| dependency(resource, on)));
         let dependencies: Vec<_> = dependencies.collect();
         // Search the targets' configurations, the resources' properties and their `dependsOn`.
-
         for (value, base) in
             configs.chain(properties).chain(dependencies.iter().map(|(on, path)| (on, path.clone())))
         {
@@ -349,7 +348,7 @@ fn sorted<'a>(names: impl Iterator<Item = &'a str>) -> Vec<&'a str> {
 }
 
 /// Collects the paths of the random values that are not marked `setOnce`.
-fn find_random(value: &Expr, path: &Path, drawn: &RandomValues, found: &mut Vec<Path>) {
+fn find_random(value: &Expr, path: &mut Path, drawn: &RandomValues, found: &mut Vec<Path>) {
     match value {
         Expr::Plain(plain) => find_random_in_json(plain, path, drawn, found),
         Expr::Leaf(ExprLeaf::Secret(secret)) => find_random_in_json(secret.expose(), path, drawn, found),
@@ -369,29 +368,37 @@ fn find_random(value: &Expr, path: &Path, drawn: &RandomValues, found: &mut Vec<
         Expr::Leaf(_) => {}
         Expr::Array(items) => {
             for (index, item) in items.iter().enumerate() {
-                find_random(item, &path.index(index), drawn, found);
+                path.push(Segment::Index(index));
+                find_random(item, path, drawn, found);
+                path.pop();
             }
         }
         Expr::Object(members) => {
             for (key, member) in members {
-                find_random(member, &path.key(key.clone()), drawn, found);
+                path.push(Segment::Key(key.clone()));
+                find_random(member, path, drawn, found);
+                path.pop();
             }
         }
     }
 }
 
 /// Collects the paths of the strings in plain data that contain a recorded random value.
-fn find_random_in_json(value: &Json, path: &Path, drawn: &RandomValues, found: &mut Vec<Path>) {
+fn find_random_in_json(value: &Json, path: &mut Path, drawn: &RandomValues, found: &mut Vec<Path>) {
     match value {
         Json::String(text) if drawn.is_in(text) => found.push(path.clone()),
         Json::Array(items) => {
             for (index, item) in items.iter().enumerate() {
-                find_random_in_json(item, &path.index(index), drawn, found);
+                path.push(Segment::Index(index));
+                find_random_in_json(item, path, drawn, found);
+                path.pop();
             }
         }
         Json::Object(members) => {
             for (key, member) in members {
-                find_random_in_json(member, &path.key(key.as_str()), drawn, found);
+                path.push(Segment::Key(key.as_str().into()));
+                find_random_in_json(member, path, drawn, found);
+                path.pop();
             }
         }
         _ => {}
