@@ -109,7 +109,6 @@ impl Writer {
                 self.call("Map", entries.iter().flat_map(|(key, value)| [key, value]), Self::value);
             }
             Tree::Class(name) | Tree::TypeAlias(name) => self.out.push_str(&name.to_string()),
-
             Tree::Listing(_)
             | Tree::Mapping(_)
             | Tree::Dynamic(_)

@@ -29,7 +29,6 @@ pub enum RenderErrorCode {
     MixedMembers,
     /// A name that the format doesn't allow.
     InvalidName,
-
     /// Deeper than [`MAX_DEPTH`](crate::tree::MAX_DEPTH).
     TooDeep,
     /// Longer than the host allows.

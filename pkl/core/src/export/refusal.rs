@@ -21,7 +21,7 @@ pub(crate) struct Refusal<'r> {
 }
 
 impl<'r> Exporter<'r> {
-    /// Creates a strict exporter that applies a format's rules.
+    /// Creates an exporter that applies a format's rules.
     pub(crate) fn refusing(converters: Option<Converters>, refusal: Refusal<'r>) -> Self {
         let refuses_lists = refused_member(&refusal, Tree::Listing(Vec::new())).is_some();
         Self { refusal: Some(refusal), refuses_lists, ..Self::new(converters) }

@@ -63,7 +63,6 @@ mod protobuf;
 pub(crate) mod reflect;
 mod regex;
 pub(crate) mod render;
-
 mod set;
 mod sine;
 mod string;

@@ -238,7 +238,6 @@ impl<'ir> Vm<'ir> {
                     let index = self.heap.find_property(parent, key).expect("the key is of this object");
                     let mut slot = *self.heap.slot(index);
                     slot.forget_all();
-
                     self.put_property(target, key, slot);
                 }
             }

@@ -44,7 +44,6 @@ impl<'ir> Vm<'ir> {
         }
         self.refuse_in_probe()?;
         let found = find(self)?;
-
         let class = self.known(Known::Mapping)?;
         let object = self.new_instance(class);
         let mut items = Items::default();

@@ -301,7 +301,7 @@ impl Builder<'_> {
         self.close_group();
     }
 
-    /// Emits the `(variable = value)` of a `let`.
+    /// Emits the `(variable = value)` of a `let`. The parser gives it a list of one variable.
     fn binding(&mut self, variable: List<Parameter>, value: ExprId) {
         self.in_parens(|builder| {
             builder.parameter(&builder.ast[variable][0]);

@@ -262,7 +262,6 @@ fn leaf(leaf: &ExprLeaf, strategy: &str, secrets: Secrets) -> Json {
             // The reader makes every reference of an opaque string secret. A formula's keep their own visibility.
             json!({ "$embed": true, "$template": write(formula, operands), "$opaque": false })
         }
-
         ExprLeaf::Secret(secret) => wrapped_value(secret.expose(), "Opaque", strategy),
         ExprLeaf::KeepPrevious => {
             json!({ "$value": "", "$visibility": "Opaque", "$strategy": strategy, "$hashed": true })

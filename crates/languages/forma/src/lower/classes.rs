@@ -195,9 +195,7 @@ impl Classes {
         let type_name = text_at(session, plan.value, "typeName")?;
         let schema = session.property(plan.value, "schema")?;
         let member_hints = session.property(schema, "memberHints")?;
-
         let not_secret = session.property(schema, "notSecret")?;
-
         let names = plan.fields.iter().map(|field| (Arc::clone(&field.key), Arc::clone(&field.name)));
         let schema = Arc::new(TypeSchema {
             type_name: TypeName::from(crate::platform::type_name(&type_name)),

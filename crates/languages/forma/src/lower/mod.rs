@@ -151,7 +151,7 @@ fn in_session<T: Send>(
     read.map_err(|error| FormaError::Evaluate(Box::new(error)))?
 }
 
-/// The property through which `forma.pkl` exposes its contents to the host.
+/// The object through which `forma.pkl` exposes its contents to the host.
 fn contents_of(session: &mut DetailedSession<'_, '_>) -> Result<Handle, Stop> {
     session.find_property(session.module(), "$contents")?.ok_or(Stop::Refused(FormaError::NotAForma))
 }

@@ -16,7 +16,6 @@ impl Walk<'_, '_, '_> {
         let discoverable = flag_at(self.session, value, "discoverable")?;
         let reaping = self.session.property(value, "Reaping")?;
         let schema = self.session.property(value, "ConfigSchema")?;
-
         let target = Target {
             label: label.as_ref().into(),
             namespace,

@@ -51,6 +51,7 @@ impl Checker<'_> {
             self.error(item.span(), ErrorCode::WrongType, path, message);
             return Parameter::default();
         }
+        // Reports the unknown keys.
         self.sections("parameter", item, &path, &PARAMETER_KEYS);
         self.parameter_type(item, &path);
         let parameter = Parameter {

@@ -95,19 +95,15 @@ impl ChangeDetails {
         let skipped_hooks = step.hooks.as_ref().and_then(|hooks| hooks.warning.clone());
         Self {
             steps: vec![step.id],
-
             new_target: (target.as_ref().is_some_and(|old| *old != step.target.name))
                 .then(|| step.target.name.clone()),
-
             target,
             properties: properties::changes(plan, step, object, observed),
             settings: settings(conventions, plan, step, row, label_of),
-
             keeps_object: step.action == Action::Forget,
             moved_from: moved_from(plan, step),
             warnings: inner::warning(plan, step).into_iter().chain(skipped_hooks).collect(),
             inner_changes: inner::changes(plan, step, row, observed),
-
             is_conditional: matches!(step.when, Condition::RefChanged(_) | Condition::Lost),
             ..Self::default()
         }

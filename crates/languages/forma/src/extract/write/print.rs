@@ -33,7 +33,6 @@ impl Printer<'_> {
                 let name = (self.name)(*symbol);
                 self.out.push_str(&name);
             }
-
             Code::Member(subject, name) => {
                 self.subject(subject);
                 self.out.push('.');

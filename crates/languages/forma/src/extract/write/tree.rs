@@ -20,7 +20,6 @@ pub(super) enum Code {
     /// A string with interpolated expressions.
     Interpolated(Vec<Piece>),
     Name(Symbol),
-
     /// `subject.name`.
     Member(Box<Code>, Arc<str>),
     /// `subject.name(arguments)`, or a call of a built-in function.
