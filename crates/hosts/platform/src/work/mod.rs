@@ -4,7 +4,6 @@
 pub mod audit_feed;
 pub mod notifications;
 pub mod restored;
-
 pub mod tasks;
 
 pub use crate::automation::events::{Event, emit, has_queued_deliveries};
