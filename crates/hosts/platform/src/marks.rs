@@ -7,7 +7,7 @@ use serde_json::Map;
 
 /// In the system part of a generation or trace: when its content was purged, or withheld from the start.
 pub const PURGED: &str = "content_purged_at";
-/// In the system part of a delivery or an eval result: the generation whose content it repeats.
+/// In the system part of a delivery, an event's firing or an eval result: the generation whose content it repeats.
 pub(crate) const COPY_OF: &str = "copy_of";
 /// In the system part of a generation: it is there while a process runs it.
 pub const RUNNING: &str = "running";

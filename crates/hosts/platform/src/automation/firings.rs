@@ -7,6 +7,7 @@ use crate::document::Document;
 use crate::draft::{self, WriteInput};
 use crate::findings::Refusal;
 use crate::ids::new_id;
+use crate::marks::COPY_OF;
 use crate::pause;
 use crate::properties::Completeness;
 use crate::rewrite::rewrite;
@@ -142,7 +143,10 @@ pub(super) fn fire(
         let event = json!({ "resource_type": name, "resource_id": id, "data": data });
         rewrite(tx, env, &firing, |document| {
             let members = [(MINUTE, json!(minute)), ("causes", json!(chain)), ("event", event)];
-            document.system.extend(members.map(|(name, value)| (name.to_owned(), value)));
+            let copy = (name == "generation").then(|| (COPY_OF.to_owned(), id.clone()));
+            document
+                .system
+                .extend(members.map(|(name, value)| (name.to_owned(), value)).into_iter().chain(copy));
         })?;
         return queue::push(tx, Kind::Firing, &firing.id);
     };

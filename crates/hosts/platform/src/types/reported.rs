@@ -63,8 +63,10 @@ pub(super) static TRACE: RestRoute = RestRoute {
 pub(super) const REDACTED: Extra = Extra::new("content_redacted_at", "string")
     .computed(|system| system.get(PURGED).cloned().unwrap_or_default());
 
-/// Removes the `content` properties from a record, and keeps its metadata. A second purge changes nothing.
+/// Removes the `content` properties from a record, and keeps its metadata. A second purge changes only copies
+/// that were made since.
 pub(super) fn purge(tx: &mut dyn DomainTx, act: &Act<'_>, content: &[&str]) -> Result<Json, DomainError> {
+    purge_copies(tx, act.env, &act.object.id, content)?;
     if Document::from_object(&act.object)?.system.contains_key(PURGED) {
         return representation(act.entry, &act.object);
     }
@@ -73,7 +75,6 @@ pub(super) fn purge(tx: &mut dyn DomainTx, act: &Act<'_>, content: &[&str]) -> R
         CallerKind::User => "user",
         CallerKind::ApiKey => "api_key",
     };
-    purge_copies(tx, act.env, &act.object.id, content)?;
     let purged = rewrite(tx, act.env, &act.object, |document| {
         take_out(document, content, &Purge { at: &now, kind, by: act.actor.as_str() });
         document.system.insert(CHANGED_BY.to_owned(), act.actor.as_str().into());
@@ -81,14 +82,25 @@ pub(super) fn purge(tx: &mut dyn DomainTx, act: &Act<'_>, content: &[&str]) -> R
     representation(act.entry, &purged)
 }
 
-/// Removes a record's `content` from the deliveries of its events, and its answer from its eval result.
+/// Removes a record's `content` from the deliveries and firings of its events, and its answer from its eval result
+/// and from the firing that asked for it.
 fn purge_copies(tx: &mut dyn DomainTx, env: Env<'_>, id: &str, content: &[&str]) -> Result<(), DomainError> {
     for (copy, ..) in tx.links_to(&copy_link(id).to, usize::MAX)? {
         let Some(copy) = tx.get(&copy)? else { continue };
+        let holder = if copy.type_name == "trigger_firing" { "input" } else { "payload" };
         rewrite(tx, env, &copy, |document| {
+            // The event of the firing that asked is about something else, and stays.
+            if let Some(result) = document.system.get_mut("result").filter(|result| result["result_id"] == id)
+            {
+                result["output"] = Json::Null;
+                return;
+            }
             clear(document, "output");
             for name in content {
-                if let Some(value) = document.properties.pointer_mut(&format!("/payload/data/{name}")) {
+                let shown = document.properties.pointer_mut(&format!("/{holder}/data/{name}"));
+                let held =
+                    document.system.get_mut("event").and_then(|event| event.get_mut("data")?.get_mut(*name));
+                for value in shown.into_iter().chain(held) {
                     *value = Json::Null;
                 }
             }

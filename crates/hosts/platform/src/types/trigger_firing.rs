@@ -5,6 +5,7 @@ use crate::automation::{
     queue,
 };
 use crate::definition::{Act, Definition, Extra, PlatformType};
+use crate::marks::{copy_link, copy_links};
 use crate::route::{ActionField, RestRoute};
 use crate::view::representation;
 use formwork_core_model::{ImmutableRule, Json, Kind, PropertySchema};
@@ -94,9 +95,14 @@ impl PlatformType for TriggerFiring {
         queue::remove(tx, &object.id)
     }
 
-    /// Indexes an event's firing under its trigger and minute, which the rate limit counts.
+    /// Indexes an event's firing under its trigger and minute, which the rate limit counts, and any firing under
+    /// the generations whose content it repeats: its event's, and its agent's.
     fn system_links(&self, system: &Map<String, Json>) -> Vec<Link> {
-        super::queued::links(system, &[firings::MINUTE])
+        let answer = system.get("result").filter(|result| result["target_type"] == "agent");
+        let mut links = super::queued::links(system, &[firings::MINUTE]);
+        links.extend(copy_links(system));
+        links.extend(answer.and_then(|result| result["result_id"].as_str()).map(copy_link));
+        links
     }
 
     /// The read-only fields that REST responses add to the properties.

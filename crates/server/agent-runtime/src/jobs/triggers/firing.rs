@@ -154,12 +154,13 @@ async fn admitted_input(
         ensure_active(record, trigger)?;
         let creator = creator(runtime, record, Lineage::default()).await?;
         admit_event(runtime, &creator, &record.project, &record.id, &held).await?;
-        input["data"] = held.data.clone();
-        let shown = lease.write(runtime, move |tx, firing| {
+        input["data"] = held.data;
+        let shown = lease.write(runtime, |tx, firing| {
             // An input that is encrypted as a whole has no such member.
-            tx.rewrite(&firing, |properties, _| {
+            tx.rewrite(&firing, |properties, system| {
                 if let Some(data) = properties[INPUT].get_mut("data") {
-                    *data = held.data;
+                    // It is read again, since a purge may have come in between.
+                    *data = system.get("event").map_or(Json::Null, |event| event["data"].clone());
                 }
             })
         });

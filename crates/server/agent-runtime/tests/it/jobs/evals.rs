@@ -101,12 +101,14 @@ async fn a_judge_and_a_tool_score() {
 }
 
 #[tokio::test]
-async fn a_purge_takes_an_answer_out_of_its_eval_result_and_its_deliveries() {
+async fn a_purge_takes_an_answer_out_of_its_eval_result_its_deliveries_and_its_firings() {
     let world = World::new().await;
     world.webhook_at("/hook", &["agents.generation.completed"]).await;
-    world
-        .provider
-        .script([Reply::text("top secret"), Reply::text(r#"{"score": 1, "reasoning": "top secret"}"#)]);
+    world.provider.serve("/t", |_| Reply::json(200, &json!({})));
+    let on_completed = json!({ "event_pattern": "agents.generation.completed" });
+    world.trigger("event", "tool", &world.tool_at("/t").await, on_completed).await;
+    let verdict = || Reply::text(r#"{"score": 1, "reasoning": "top secret"}"#);
+    world.provider.script([Reply::text("top secret"), verdict()]);
     let provider = world.ai_provider().await;
     let judge = json!({ "type": "llm_judge", "prompt": "{{output}}", "pass_threshold": 0.7, "ai_provider_id": provider });
     let agent = world.agent(json!({ "ai_provider_id": provider })).await;
@@ -115,11 +117,30 @@ async fn a_purge_takes_an_answer_out_of_its_eval_result_and_its_deliveries() {
     let has_answer = async |path: &str| world.get(path).await.to_string().contains("top secret");
     assert!(has_answer("/eval-results").await && has_answer("/webhook-deliveries").await);
 
-    let results = world.get("/eval-results").await;
-    let generation = results["data"][0]["generation_id"].as_str().expect("an id");
-    world.send("DELETE", &format!("/generations/{generation}/content"), Json::Null).await.ok();
+    let purge_latest = async || {
+        let page = world.get("/generations").await;
+        let mut all = page["data"].as_array().expect("a page").iter();
+        let generation =
+            id_of(all.find(|one| one["content_redacted_at"].is_null()).expect("one with content"));
+        world.send("DELETE", &format!("/generations/{generation}/content"), Json::Null).await.ok();
+    };
+    purge_latest().await;
     assert!(!has_answer("/eval-results").await && !has_answer("/webhook-deliveries").await);
     assert_eq!(world.get("/eval-results").await["data"][0]["passed"], true);
+
+    // The event's firing had not run yet.
+    world.take_up_work();
+    world.until("/trigger-firings?status=succeeded", |page| page["total"] == 1).await;
+    assert!(!world.provider.requests_to("/t")[0].text.contains("top secret"));
+
+    // One firing asks for an answer, and another is told of it.
+    world.provider.script([Reply::text("top secret")]);
+    let asking = world.trigger("manual", "agent", &agent, json!({ "input": { "message": "a" } })).await;
+    assert_eq!(world.fire(&asking, json!({})).await.ok()["result"]["output"], "top secret");
+    world.until("/trigger-firings?status=succeeded", |page| page["total"] == 3).await;
+    assert!(has_answer("/trigger-firings").await);
+    purge_latest().await;
+    assert!(!has_answer("/trigger-firings").await);
 }
 
 #[tokio::test]

@@ -7,7 +7,13 @@ use formwork_model::Json;
 use serde_json::json;
 
 impl World {
-    async fn trigger(&self, kind: &str, target_type: &str, target_id: &str, mut more: Json) -> Json {
+    pub(super) async fn trigger(
+        &self,
+        kind: &str,
+        target_type: &str,
+        target_id: &str,
+        mut more: Json,
+    ) -> Json {
         more["name"] = json!(formwork_platform::records::new_id("t"));
         more["type"] = json!(kind);
         more["target_type"] = json!(target_type);
@@ -15,7 +21,7 @@ impl World {
         self.post("/triggers", more).await.ok()
     }
 
-    async fn fire(&self, trigger: &Json, body: Json) -> Answer {
+    pub(super) async fn fire(&self, trigger: &Json, body: Json) -> Answer {
         self.post(&format!("/triggers/{}/fire", id_of(trigger)), body).await
     }
 
