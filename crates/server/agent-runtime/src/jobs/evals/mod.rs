@@ -16,7 +16,7 @@ use crate::{Caller, Code, Error, Permit, Record, Result, Runtime};
 use formwork_http::Method;
 use formwork_model::{Json, Secret};
 use formwork_platform::TraceContentMode;
-use formwork_platform::records::iso;
+use formwork_platform::records::{PURGED, iso};
 use formwork_platform::work::queue::{self, Kind};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use item::RunContext;
@@ -192,7 +192,7 @@ async fn score_item(runtime: &Runtime, lease: &Lease, setting: &RunContext, item
     if runtime.stopping.is_triggered() {
         return Ok(());
     }
-    let result = item::result(runtime, setting, &item).await?;
+    let mut result = item::result(runtime, setting, &item).await?;
     let has_failed = result.error.is_some();
     if has_failed && runtime.stopping.is_triggered() {
         // The shutdown may have caused the failure, so leave the item for the resumed run.
@@ -204,6 +204,16 @@ async fn score_item(runtime: &Runtime, lease: &Lease, setting: &RunContext, item
             let EvalRunFacts { caller, started_at, completed_count, errored_count, .. } =
                 run.system_part()?;
             let starter = caller.ok_or_else(|| Error::internal("a claimed eval run has no caller"))?;
+            // A purge during the scoring found no result to clear.
+            if let Some(generation) = &result.generation_id
+                && let Some(generation) = tx.find(&run.project, "generation", generation)?
+                && !generation.system(PURGED).is_null()
+            {
+                result.output = None;
+                for score in &mut result.scores {
+                    score.reasoning = None;
+                }
+            }
             tx.create(&run.project, "eval_result", Some(&id), json!(result), &starter.actor)?;
             let completed_count = completed_count + u64::from(!has_failed);
             let errored_count = errored_count + u64::from(has_failed);

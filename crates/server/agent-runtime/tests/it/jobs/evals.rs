@@ -141,6 +141,14 @@ async fn a_purge_takes_an_answer_out_of_its_eval_result_its_deliveries_and_its_f
     assert!(has_answer("/trigger-firings").await);
     purge_latest().await;
     assert!(!has_answer("/trigger-firings").await);
+
+    // A purge while the judge thinks comes before the result.
+    world.provider.script([Reply::text("top secret"), verdict().after(Duration::from_secs(1))]);
+    tokio::join!(world.run_eval(&eval, json!({ "wait": true })), async {
+        world.until("/projects", |_| world.provider.model_calls().len() >= 5).await;
+        purge_latest().await;
+    });
+    assert!(!has_answer("/eval-results").await);
 }
 
 #[tokio::test]
