@@ -125,6 +125,39 @@ pub(crate) fn applied(vm: &mut Vm<'_>, items: &[Value], function: Value) -> Resu
     Ok(results)
 }
 
+/// The first item that passes `test`. The limits of time and memory are checked before each.
+pub(crate) fn find<'ir, T: Copy>(
+    vm: &mut Vm<'ir>,
+    items: impl IntoIterator<Item = T>,
+    mut test: impl FnMut(&mut Vm<'ir>, T) -> Result<bool>,
+) -> Result<Option<T>> {
+    for item in items {
+        vm.tick()?;
+        if test(vm, item)? {
+            return Ok(Some(item));
+        }
+    }
+    Ok(None)
+}
+
+/// Whether some item passes `test`, as a `Boolean`.
+pub(crate) fn any<'ir, T: Copy>(
+    vm: &mut Vm<'ir>,
+    items: impl IntoIterator<Item = T>,
+    test: impl FnMut(&mut Vm<'ir>, T) -> Result<bool>,
+) -> Result<Value> {
+    Ok(Value::boolean(find(vm, items, test)?.is_some()))
+}
+
+/// Whether all items pass `test`, as a `Boolean`.
+pub(crate) fn every<'ir, T: Copy>(
+    vm: &mut Vm<'ir>,
+    items: impl IntoIterator<Item = T>,
+    mut test: impl FnMut(&mut Vm<'ir>, T) -> Result<bool>,
+) -> Result<Value> {
+    any(vm, items, |vm, item| Ok(!test(vm, item)?)).map(negated)
+}
+
 /// Whether no two values are the same.
 pub(crate) fn is_distinct(vm: &mut Vm<'_>, items: &[Value]) -> Result<bool> {
     let distinct = vm.make_set(items)?;

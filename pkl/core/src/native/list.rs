@@ -1,6 +1,5 @@
 //! The members of `List` that `Set` lacks.
 //! A function listed in a table implements that Pkl member, given the receiver `this` and type-checked arguments.
-//! `tick` enforces the time and memory limits in loops.
 
 use super::collection::access::distinct;
 use super::collection::search::{search, search_back};
@@ -179,14 +178,10 @@ fn locate(
     wanted: Value,
     indices: impl Iterator<Item = usize>,
 ) -> Result<Option<usize>> {
-    for index in indices {
-        vm.tick()?;
+    args::find(vm, indices, |vm, index| {
         let item = vm.heap.list(args::list(this))[index];
-        if vm.same(item, wanted)? {
-            return Ok(Some(index));
-        }
-    }
-    Ok(None)
+        vm.same(item, wanted)
+    })
 }
 
 /// The error for an element that is not in the list.

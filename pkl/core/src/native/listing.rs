@@ -1,6 +1,5 @@
 //! The members of `Listing`, whose elements are evaluated when they are read.
 //! A function listed in a table implements that Pkl member, given the receiver `this` and type-checked arguments.
-//! `tick` enforces the time and memory limits in loops.
 
 use super::{Table, args};
 use crate::error::{ErrorCode, Raised, Result};
@@ -129,36 +128,24 @@ fn get_or_null(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
 }
 
 fn every(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
-    for index in 0..len(vm, this) {
-        vm.tick()?;
+    args::every(vm, 0..len(vm, this), |vm, index| {
         let element = element(vm, this, index)?;
-        if !vm.holds(args[0], &[element])? {
-            return Ok(Value::False);
-        }
-    }
-    Ok(Value::True)
+        vm.holds(args[0], &[element])
+    })
 }
 
 fn any(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
-    for index in 0..len(vm, this) {
-        vm.tick()?;
+    args::any(vm, 0..len(vm, this), |vm, index| {
         let element = element(vm, this, index)?;
-        if vm.holds(args[0], &[element])? {
-            return Ok(Value::True);
-        }
-    }
-    Ok(Value::False)
+        vm.holds(args[0], &[element])
+    })
 }
 
 fn contains(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
-    for index in 0..len(vm, this) {
-        vm.tick()?;
+    args::any(vm, 0..len(vm, this), |vm, index| {
         let element = element(vm, this, index)?;
-        if vm.same(element, args[0])? {
-            return Ok(Value::True);
-        }
-    }
-    Ok(Value::False)
+        vm.same(element, args[0])
+    })
 }
 
 fn fold(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {

@@ -75,13 +75,7 @@ fn contains_key(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
 }
 
 fn contains_value(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
-    for value in vm.heap.map_values(args::map(this)).to_vec() {
-        vm.tick()?;
-        if vm.same(value, args[0])? {
-            return Ok(Value::True);
-        }
-    }
-    Ok(Value::False)
+    args::any(vm, vm.heap.map_values(args::map(this)).to_vec(), |vm, value| vm.same(value, args[0]))
 }
 
 fn put(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
@@ -157,23 +151,11 @@ fn flat_map(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
 }
 
 fn every(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
-    for (key, value) in pairs(vm, this) {
-        vm.tick()?;
-        if !vm.holds(args[0], &[key, value])? {
-            return Ok(Value::False);
-        }
-    }
-    Ok(Value::True)
+    args::every(vm, pairs(vm, this), |vm, (key, value)| vm.holds(args[0], &[key, value]))
 }
 
 fn any(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
-    for (key, value) in pairs(vm, this) {
-        vm.tick()?;
-        if vm.holds(args[0], &[key, value])? {
-            return Ok(Value::True);
-        }
-    }
-    Ok(Value::False)
+    args::any(vm, pairs(vm, this), |vm, (key, value)| vm.holds(args[0], &[key, value]))
 }
 
 fn to_map(_: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {

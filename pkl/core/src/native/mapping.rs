@@ -1,6 +1,5 @@
 //! The members of `Mapping`, whose values are evaluated when they are read.
 //! A function listed in a table implements that Pkl member, given the receiver `this` and type-checked arguments.
-//! `tick` enforces the time and memory limits in loops.
 
 use super::{Table, args};
 use crate::error::Result;
@@ -60,14 +59,10 @@ fn contains_key(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
 }
 
 fn contains_value(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
-    for (_, place) in places(vm, this) {
-        vm.tick()?;
+    args::any(vm, places(vm, this), |vm, (_, place)| {
         let value = vm.force(args::object(this), place)?;
-        if vm.same(value, args[0])? {
-            return Ok(Value::True);
-        }
-    }
-    Ok(Value::False)
+        vm.same(value, args[0])
+    })
 }
 
 fn get_or_null(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
@@ -80,25 +75,17 @@ fn fold(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
 }
 
 fn every(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
-    for (key, place) in places(vm, this) {
-        vm.tick()?;
+    args::every(vm, places(vm, this), |vm, (key, place)| {
         let value = vm.force(args::object(this), place)?;
-        if !vm.holds(args[0], &[key, value])? {
-            return Ok(Value::False);
-        }
-    }
-    Ok(Value::True)
+        vm.holds(args[0], &[key, value])
+    })
 }
 
 fn any(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
-    for (key, place) in places(vm, this) {
-        vm.tick()?;
+    args::any(vm, places(vm, this), |vm, (key, place)| {
         let value = vm.force(args::object(this), place)?;
-        if vm.holds(args[0], &[key, value])? {
-            return Ok(Value::True);
-        }
-    }
-    Ok(Value::False)
+        vm.holds(args[0], &[key, value])
+    })
 }
 
 /// Evaluates all entries into a `Map`, which is cached in the mapping.

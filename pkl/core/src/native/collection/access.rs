@@ -1,6 +1,5 @@
 //! The members of `List` and `Set` that read single items, split, and convert to other collections.
 //! A function listed in a table implements that Pkl member, given the receiver `this` and type-checked arguments.
-//! `tick` enforces the time and memory limits in loops.
 
 use smallvec::SmallVec;
 
@@ -104,13 +103,7 @@ fn contains(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
     if let Value::Set(id) = this {
         return vm.set_contains(id, args[0]).map(Value::boolean);
     }
-    for item in items(vm, this).to_vec() {
-        vm.tick()?;
-        if vm.same(item, args[0])? {
-            return Ok(Value::True);
-        }
-    }
-    Ok(Value::False)
+    args::any(vm, items(vm, this).to_vec(), |vm, item| vm.same(item, args[0]))
 }
 
 fn starts_with(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
@@ -133,13 +126,7 @@ fn ends_with(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
 
 /// Whether the items at the same positions are equal.
 fn all_same(vm: &mut Vm<'_>, left: &[Value], right: &[Value]) -> Result<Value> {
-    for (&left, &right) in left.iter().zip(right) {
-        vm.tick()?;
-        if !vm.same(left, right)? {
-            return Ok(Value::False);
-        }
-    }
-    Ok(Value::True)
+    args::every(vm, left.iter().zip(right), |vm, (&left, &right)| vm.same(left, right))
 }
 
 fn split(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {

@@ -1,6 +1,5 @@
 //! The members of `List` and `Set` that take or drop items at either end.
 //! A function listed in a table implements that Pkl member, given the receiver `this` and type-checked arguments.
-//! `tick` enforces the time and memory limits in loops.
 
 use super::super::{Table, args};
 use super::{items, part, shared};
@@ -47,25 +46,17 @@ fn drop_last(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
 
 /// How many items from the start satisfy a predicate.
 fn prefix(vm: &mut Vm<'_>, this: Value, predicate: Value) -> Result<usize> {
-    for (position, item) in items(vm, this).to_vec().into_iter().enumerate() {
-        vm.tick()?;
-        if !vm.holds(predicate, &[item])? {
-            return Ok(position);
-        }
-    }
-    Ok(items(vm, this).len())
+    let all = items(vm, this).to_vec();
+    let failing = args::find(vm, 0..all.len(), |vm, position| Ok(!vm.holds(predicate, &[all[position]])?))?;
+    Ok(failing.unwrap_or(all.len()))
 }
 
 /// The number of items, and the start of the longest suffix whose items all satisfy `predicate`.
 fn before_suffix(vm: &mut Vm<'_>, this: Value, predicate: Value) -> Result<(usize, usize)> {
     let all = items(vm, this).to_vec();
-    for (position, &item) in all.iter().enumerate().rev() {
-        vm.tick()?;
-        if !vm.holds(predicate, &[item])? {
-            return Ok((all.len(), position + 1));
-        }
-    }
-    Ok((all.len(), 0))
+    let positions = (0..all.len()).rev();
+    let failing = args::find(vm, positions, |vm, position| Ok(!vm.holds(predicate, &[all[position]])?))?;
+    Ok((all.len(), failing.map_or(0, |position| position + 1)))
 }
 
 fn take_while(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {

@@ -25,13 +25,8 @@ pub(in super::super) fn search(
     this: Value,
     predicate: Value,
 ) -> Result<Option<(usize, Value)>> {
-    for (position, item) in items(vm, this).to_vec().into_iter().enumerate() {
-        vm.tick()?;
-        if vm.holds(predicate, &[item])? {
-            return Ok(Some((position, item)));
-        }
-    }
-    Ok(None)
+    let indexed = items(vm, this).to_vec().into_iter().enumerate();
+    args::find(vm, indexed, |vm, (_, item)| vm.holds(predicate, &[item]))
 }
 
 /// The last item that satisfies a predicate, and its index.
@@ -40,13 +35,8 @@ pub(in super::super) fn search_back(
     this: Value,
     predicate: Value,
 ) -> Result<Option<(usize, Value)>> {
-    for (position, item) in items(vm, this).to_vec().into_iter().enumerate().rev() {
-        vm.tick()?;
-        if vm.holds(predicate, &[item])? {
-            return Ok(Some((position, item)));
-        }
-    }
-    Ok(None)
+    let indexed = items(vm, this).to_vec().into_iter().enumerate().rev();
+    args::find(vm, indexed, |vm, (_, item)| vm.holds(predicate, &[item]))
 }
 
 fn find(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
@@ -83,13 +73,7 @@ fn count(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
 }
 
 fn every(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
-    for item in items(vm, this).to_vec() {
-        vm.tick()?;
-        if !vm.holds(args[0], &[item])? {
-            return Ok(Value::False);
-        }
-    }
-    Ok(Value::True)
+    args::every(vm, items(vm, this).to_vec(), |vm, item| vm.holds(args[0], &[item]))
 }
 
 fn any(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
