@@ -2,7 +2,7 @@
 //! already checked the declared types.
 
 use crate::error::{ErrorCode, Raised, Result};
-use crate::value::{ClassId, ListId, MapId, ObjectId, SetId, Value};
+use crate::value::{ClassId, ListId, MapId, ObjectId, RegexId, SetId, TypeAliasId, Value};
 use crate::vm::Vm;
 pub(crate) use pkl_data::display::grouped;
 use pkl_data::number::Number;
@@ -33,6 +33,10 @@ take! {
     object: Object => ObjectId,
     /// A class.
     class: Class => ClassId,
+    /// A type alias.
+    alias: TypeAlias => TypeAliasId,
+    /// A `Regex`.
+    regex: Regex => RegexId,
 }
 
 /// An `Int` or `Float`.
@@ -42,6 +46,11 @@ pub(crate) fn number(value: Value) -> Number {
         Value::Float(value) => Number::Float(value),
         other => panic!("the declaration says Number, not {other:?}"),
     }
+}
+
+/// An `Int` or `Float`, as a float.
+pub(crate) fn float(value: Value) -> f64 {
+    number(value).to_f64()
 }
 
 /// The parts of a `Pair`.

@@ -1,13 +1,13 @@
 //! The members of `Dynamic`.
 //! A function listed in a table implements that Pkl member, given the receiver `this` and type-checked arguments.
 
-use super::{Table, args, typed};
+use super::{Table, args, listing, typed};
 use crate::error::Result;
 use crate::value::Value;
 use crate::vm::Vm;
 
 pub(super) static METHODS: Table = &[
-    ("pkl.base#Dynamic.length", length),
+    ("pkl.base#Dynamic.length", listing::length),
     ("pkl.base#Dynamic.hasProperty", typed::has_property),
     ("pkl.base#Dynamic.getProperty", typed::get_property),
     ("pkl.base#Dynamic.getPropertyOrNull", typed::get_property_or_null),
@@ -15,10 +15,6 @@ pub(super) static METHODS: Table = &[
     ("pkl.base#Dynamic.toList", to_list),
     ("pkl.base#Dynamic.toTyped", to_typed),
 ];
-
-fn length(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
-    Ok(args::count(vm.element_count(args::object(this))))
-}
 
 fn to_list(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
     let elements = vm.elements(args::object(this))?;

@@ -145,17 +145,8 @@ fn found_or_null(found: Option<(usize, Value)>) -> Value {
     found.map_or(Value::NULL, |(index, _)| args::count(index))
 }
 
-/// The index of a search's match, or the error that there is none.
-fn found(vm: &mut Vm<'_>, this: Value, found: Option<(usize, Value)>) -> Result<Value> {
-    match found {
-        Some((index, _)) => Ok(args::count(index)),
-        None => Err(no_match(vm, this)),
-    }
-}
-
 fn find_index(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
-    let matched = search(vm, this, args[0])?;
-    found(vm, this, matched)
+    search(vm, this, args[0])?.map(|(index, _)| args::count(index)).ok_or_else(|| no_match(vm, this))
 }
 
 fn find_index_or_null(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
@@ -163,8 +154,7 @@ fn find_index_or_null(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Va
 }
 
 fn find_last_index(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
-    let matched = search_back(vm, this, args[0])?;
-    found(vm, this, matched)
+    search_back(vm, this, args[0])?.map(|(index, _)| args::count(index)).ok_or_else(|| no_match(vm, this))
 }
 
 fn find_last_index_or_null(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {

@@ -44,7 +44,7 @@ fn element(vm: &mut Vm<'_>, this: Value, index: usize) -> Result<Value> {
     Ok(vm.item(args::object(this), args::count(index))?.unwrap_or(Value::NULL))
 }
 
-fn length(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
+pub(super) fn length(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
     Ok(args::count(len(vm, this)))
 }
 

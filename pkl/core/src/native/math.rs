@@ -5,7 +5,8 @@
 
 use pkl_data::number::Number;
 
-use super::{Table, args};
+use super::Table;
+use super::args::{self, float};
 use crate::error::{ErrorCode, Raised, Result};
 use crate::value::Value;
 use crate::vm::Vm;
@@ -51,10 +52,6 @@ pub(super) static METHODS: Table = &[
     ("pkl.math#min", min),
     ("pkl.math#max", max),
 ];
-
-fn float(value: Value) -> f64 {
-    args::number(value).to_f64()
-}
 
 /// Applies `function` to the first argument as a float.
 fn of_float(args: &[Value], function: impl Fn(f64) -> f64) -> Value {

@@ -4,7 +4,8 @@
 use pkl_data::number::{self, Number};
 use pkl_data::units::{DataSize, DataSizeUnit, Duration, DurationUnit, Unit as _};
 
-use super::{Table, args};
+use super::Table;
+use super::args::{self, float};
 use crate::error::{ErrorCode, Raised, Result};
 use crate::value::Value;
 use crate::vm::Vm;
@@ -65,10 +66,6 @@ pub(super) static PROPERTIES: Table = &[
 /// Returns the receiver, for members such as `Int.round` that change nothing.
 fn itself(_: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
     Ok(this)
-}
-
-fn float(value: Value) -> f64 {
-    args::number(value).to_f64()
 }
 
 fn to_float(_: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {

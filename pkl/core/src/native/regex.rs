@@ -7,7 +7,7 @@ use pkl_regex::{Budget, LimitError};
 
 use super::{Table, args};
 use crate::error::{ErrorCode, Failure, Raised, Result};
-use crate::value::{RegexId, Value};
+use crate::value::Value;
 use crate::vm::{Known, Vm};
 
 pub(super) static METHODS: Table = &[
@@ -31,13 +31,6 @@ impl Vm<'_> {
     }
 }
 
-fn id(value: Value) -> RegexId {
-    match value {
-        Value::Regex(id) => id,
-        other => panic!("the declaration says Regex, not {other:?}"),
-    }
-}
-
 /// `Regex(pattern)`: compiles a pattern, once for each evaluation.
 fn regex(vm: &mut Vm<'_>, _: Value, args: &[Value]) -> Result<Value> {
     let pattern = vm.str(args[0]);
@@ -51,16 +44,16 @@ fn regex(vm: &mut Vm<'_>, _: Value, args: &[Value]) -> Result<Value> {
 }
 
 fn pattern(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
-    let pattern = vm.heap.regex(id(this)).pattern().to_owned();
+    let pattern = vm.heap.regex(args::regex(this)).pattern().to_owned();
     Ok(vm.heap.string(pattern))
 }
 
 fn group_count(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
-    Ok(args::count(vm.heap.regex(id(this)).group_count()))
+    Ok(args::count(vm.heap.regex(args::regex(this)).group_count()))
 }
 
 fn find_matches_in(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
-    let regex = vm.heap.regex(id(this)).clone();
+    let regex = vm.heap.regex(args::regex(this)).clone();
     let text = vm.str(args[0]).to_owned();
     let mut budget = vm.regex_budget();
     let mut items = Vec::new();
@@ -74,16 +67,12 @@ fn find_matches_in(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value
 }
 
 fn match_entire(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
-    let regex = vm.heap.regex(id(this)).clone();
+    let regex = vm.heap.regex(args::regex(this)).clone();
     let text = vm.str(args[0]).to_owned();
     let found = regex.match_entire(&text, &mut vm.regex_budget()).map_err(limit_exceeded)?;
-    match found {
-        None => Ok(Value::NULL),
-        Some(found) => {
-            let groups: Vec<_> = found.groups().collect();
-            regex_match(vm, &text, &groups)
-        }
-    }
+    let Some(found) = found else { return Ok(Value::NULL) };
+    let groups: Vec<_> = found.groups().collect();
+    regex_match(vm, &text, &groups)
 }
 
 /// A `RegexMatch` of these groups, the whole match first. Places are counted in UTF-16 units.

@@ -47,8 +47,7 @@ fn contains(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
 }
 
 fn matches(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
-    let Value::Regex(id) = args[0] else { panic!("the declaration says Regex, not {:?}", args[0]) };
-    let regex = vm.heap.regex(id);
+    let regex = vm.heap.regex(args::regex(args[0]));
     let found = regex.match_entire(vm.str(this), &mut vm.regex_budget()).map_err(limit_exceeded)?;
     Ok(Value::boolean(found.is_some()))
 }

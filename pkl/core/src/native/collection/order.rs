@@ -59,14 +59,8 @@ fn itself(_: &mut Vm<'_>, item: Value) -> Result<Value> {
     Ok(item)
 }
 
-/// Returns the item that was found, or the error for an empty collection.
-fn or_empty(vm: &mut Vm<'_>, this: Value, found: Option<Value>) -> Result<Value> {
-    found.ok_or_else(|| empty_error(vm, this))
-}
-
 fn min(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
-    let found = extreme(vm, this, BinaryOp::Less, &mut itself)?;
-    or_empty(vm, this, found)
+    extreme(vm, this, BinaryOp::Less, &mut itself)?.ok_or_else(|| empty_error(vm, this))
 }
 
 fn min_or_null(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
@@ -74,32 +68,32 @@ fn min_or_null(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
 }
 
 fn max(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
-    let found = extreme(vm, this, BinaryOp::Greater, &mut itself)?;
-    or_empty(vm, this, found)
+    extreme(vm, this, BinaryOp::Greater, &mut itself)?.ok_or_else(|| empty_error(vm, this))
 }
 
 fn max_or_null(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
     Ok(extreme(vm, this, BinaryOp::Greater, &mut itself)?.unwrap_or(Value::NULL))
 }
 
+/// Like [`extreme`], with a Pkl function that gives the keys.
+fn extreme_by(vm: &mut Vm<'_>, this: Value, op: BinaryOp, selector: Value) -> Result<Option<Value>> {
+    extreme(vm, this, op, &mut |vm, item| vm.apply(selector, &[item]))
+}
+
 fn min_by(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
-    let found = extreme(vm, this, BinaryOp::Less, &mut |vm, item| vm.apply(args[0], &[item]))?;
-    or_empty(vm, this, found)
+    extreme_by(vm, this, BinaryOp::Less, args[0])?.ok_or_else(|| empty_error(vm, this))
 }
 
 fn min_by_or_null(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
-    let found = extreme(vm, this, BinaryOp::Less, &mut |vm, item| vm.apply(args[0], &[item]))?;
-    Ok(found.unwrap_or(Value::NULL))
+    Ok(extreme_by(vm, this, BinaryOp::Less, args[0])?.unwrap_or(Value::NULL))
 }
 
 fn max_by(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
-    let found = extreme(vm, this, BinaryOp::Greater, &mut |vm, item| vm.apply(args[0], &[item]))?;
-    or_empty(vm, this, found)
+    extreme_by(vm, this, BinaryOp::Greater, args[0])?.ok_or_else(|| empty_error(vm, this))
 }
 
 fn max_by_or_null(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
-    let found = extreme(vm, this, BinaryOp::Greater, &mut |vm, item| vm.apply(args[0], &[item]))?;
-    Ok(found.unwrap_or(Value::NULL))
+    Ok(extreme_by(vm, this, BinaryOp::Greater, args[0])?.unwrap_or(Value::NULL))
 }
 
 /// Which of two items an order asks for.
@@ -140,8 +134,7 @@ fn extreme_with(vm: &mut Vm<'_>, this: Value, comparator: Value, wanted: Wanted)
 }
 
 fn min_with(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
-    let found = extreme_with(vm, this, args[0], Wanted::First)?;
-    or_empty(vm, this, found)
+    extreme_with(vm, this, args[0], Wanted::First)?.ok_or_else(|| empty_error(vm, this))
 }
 
 fn min_with_or_null(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
@@ -151,8 +144,7 @@ fn min_with_or_null(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Valu
 /// `maxWith`. For a set it returns the item that is ordered first, as the official evaluator does.
 fn max_with(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
     let wanted = if matches!(this, Value::Set(_)) { Wanted::First } else { Wanted::Last };
-    let found = extreme_with(vm, this, args[0], wanted)?;
-    or_empty(vm, this, found)
+    extreme_with(vm, this, args[0], wanted)?.ok_or_else(|| empty_error(vm, this))
 }
 
 fn max_with_or_null(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {

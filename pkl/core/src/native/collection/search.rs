@@ -40,10 +40,7 @@ pub(in super::super) fn search_back(
 }
 
 fn find(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
-    match search(vm, this, args[0])? {
-        Some((_, item)) => Ok(item),
-        None => Err(no_match(vm, this)),
-    }
+    search(vm, this, args[0])?.map(|(_, item)| item).ok_or_else(|| no_match(vm, this))
 }
 
 fn find_or_null(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
@@ -51,10 +48,7 @@ fn find_or_null(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
 }
 
 fn find_last(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
-    match search_back(vm, this, args[0])? {
-        Some((_, item)) => Ok(item),
-        None => Err(no_match(vm, this)),
-    }
+    search_back(vm, this, args[0])?.map(|(_, item)| item).ok_or_else(|| no_match(vm, this))
 }
 
 fn find_last_or_null(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {

@@ -12,7 +12,7 @@ pub(in super::super) static METHODS: Table = &[
     ("pkl.reflect#Module", of_module),
     ("pkl.reflect#moduleOf", module_of),
     ("pkl.reflect#Class", |vm, _, args| mirror(vm, Mirror::Class(args::class(args[0])))),
-    ("pkl.reflect#TypeAlias", of_alias),
+    ("pkl.reflect#TypeAlias", |vm, _, args| mirror(vm, Mirror::Alias(args::alias(args[0])))),
     ("pkl.reflect#DeclaredType", types::declared),
     ("pkl.reflect#FunctionType", types::function),
     ("pkl.reflect#StringLiteralType", types::string_literal),
@@ -55,13 +55,6 @@ fn module_of(vm: &mut Vm<'_>, _: Value, args: &[Value]) -> Result<Value> {
         };
     }
     mirror(vm, Mirror::Module(object))
-}
-
-fn of_alias(vm: &mut Vm<'_>, _: Value, args: &[Value]) -> Result<Value> {
-    let Value::TypeAlias(alias) = args[0] else {
-        panic!("the declaration says TypeAlias, not {:?}", args[0])
-    };
-    mirror(vm, Mirror::Alias(alias))
 }
 
 /// The module that an object is.
