@@ -6,8 +6,7 @@ use pkl_parser::ast::ModifierKind;
 use rustc_hash::FxHashSet;
 
 use super::super::{Table, args};
-use super::types::{self, Context};
-use super::{Generic, Mirror, by_name, member, mirror, module_ir, reflected, unfilled_mirror};
+use super::{Generic, Mirror, by_name, member, mirror, module_ir, reflected, types, unfilled_mirror};
 use crate::error::Result;
 use crate::value::{ClassId, Value};
 use crate::vm::Vm;
@@ -83,7 +82,7 @@ fn supertype(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
     match record.ir.superclass {
         Some(ty) => {
             let code = vm.store.supertype_code(module_ir(vm, class), ty, &record.members.scope);
-            types::of_code(vm, code, Context::Class(class))
+            types::of_code(vm, code, Generic::Class(class))
         }
         None => types::of_class(vm, superclass),
     }
@@ -161,7 +160,7 @@ fn names_from_the_top(
 fn referent(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
     let Mirror::Alias(alias) = reflected(vm, this) else { panic!("a mirror of an alias shows an alias") };
     let code = vm.store.alias_type(vm.heap.alias(alias).ir);
-    types::of_code(vm, code, Context::Alias(alias))
+    types::of_code(vm, code, Generic::Alias(alias))
 }
 
 /// The default value of a property in the class that declares it, null if there is none.

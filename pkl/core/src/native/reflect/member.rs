@@ -6,8 +6,7 @@ use pkl_parser::ast::{PropertyId, Variance};
 use super::super::Table;
 use super::class::default_value;
 use super::declaration::{DeclarationSyntax, all_modifiers, modifier_names};
-use super::types::{self, Context};
-use super::{Generic, Mirror, by_name, list, module_ir, reflected};
+use super::{Generic, Mirror, by_name, list, module_ir, reflected, types};
 use crate::error::Result;
 use crate::ir::{Member, Method};
 use crate::value::{ClassId, Value};
@@ -58,7 +57,7 @@ pub(super) fn method<'ir>(vm: &Vm<'ir>, class: ClassId, name: Symbol) -> &'ir Me
 fn property_type(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
     let Mirror::Property { class, name, .. } = reflected(vm, this) else { unreachable_mirror("property") };
     match vm.store.member_type(property(vm, class, name)) {
-        Some(code) => types::of_code(vm, code, Context::Class(class)),
+        Some(code) => types::of_code(vm, code, Generic::Class(class)),
         None => types::singleton(vm, "UnknownType"),
     }
 }
@@ -132,7 +131,7 @@ fn method_parameters(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value>
 fn method_return_type(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
     let (class, name) = method_of(vm, this);
     let lowered = vm.store.method_code(method(vm, class, name));
-    types::of_part(vm, &lowered.code, lowered.result, Context::Method { class, name })
+    types::of_part(vm, &lowered.code, lowered.result, Generic::Method { class, name })
 }
 
 fn parameter_name(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
@@ -150,7 +149,7 @@ fn parameter_type(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
     };
     let lowered = vm.store.method_code(method(vm, class, name));
     let ty = lowered.params[position as usize].ty;
-    types::of_part(vm, &lowered.code, ty, Context::Method { class, name })
+    types::of_part(vm, &lowered.code, ty, Generic::Method { class, name })
 }
 
 /// The type parameters of something as they are declared.

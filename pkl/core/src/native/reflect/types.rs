@@ -1,12 +1,10 @@
 //! Builds `pkl:reflect`'s mirrors of types: objects such as `DeclaredType` and `UnionType` that describe a type.
 
-use pkl_parser::Symbol;
-
 use super::super::{Table, args};
 use super::{Generic, Mirror, class_named, list, member, mirror, reflected};
 use crate::error::{ErrorCode, Raised, Result};
 use crate::ir::{Code, Ty, TyIx};
-use crate::value::{ClassId, TypeAliasId, Value};
+use crate::value::{ClassId, Value};
 use crate::vm::{Resolved, Vm};
 
 pub(in super::super) static METHODS: Table = &[
@@ -15,14 +13,6 @@ pub(in super::super) static METHODS: Table = &[
 ];
 
 pub(in super::super) static PROPERTIES: Table = &[("pkl.reflect#Type.nullable", nullable)];
-
-/// Where a type stands, which says what a type parameter's name stands for.
-#[derive(Clone, Copy)]
-pub(super) enum Context {
-    Class(ClassId),
-    Alias(TypeAliasId),
-    Method { class: ClassId, name: Symbol },
-}
 
 /// Creates an instance of a class of `pkl:reflect`, with these properties.
 fn make(vm: &mut Vm<'_>, class: &'static str, fields: &[(&str, Value)]) -> Result<Value> {
@@ -42,8 +32,9 @@ pub(super) fn of_class(vm: &mut Vm<'_>, class: ClassId) -> Result<Value> {
     declared_type(vm, mirror, None)
 }
 
-/// The mirror of the type that `code` was lowered from.
-pub(super) fn of_code<'ir>(vm: &mut Vm<'ir>, code: &'ir Code, context: Context) -> Result<Value> {
+/// The mirror of the type that `code` was lowered from. `context` is the declaration in which the type stands, which
+/// says what a type parameter's name stands for.
+pub(super) fn of_code<'ir>(vm: &mut Vm<'ir>, code: &'ir Code, context: Generic) -> Result<Value> {
     of_part(vm, code, code.ty, context)
 }
 
@@ -52,7 +43,7 @@ pub(super) fn of_part<'ir>(
     vm: &mut Vm<'ir>,
     code: &'ir Code,
     ty: Option<TyIx>,
-    context: Context,
+    context: Generic,
 ) -> Result<Value> {
     match ty {
         Some(ty) => of_type(vm, code, ty, context),
@@ -61,7 +52,7 @@ pub(super) fn of_part<'ir>(
 }
 
 /// The mirror of a type in `code`. Constraints are left out.
-fn of_type<'ir>(vm: &mut Vm<'ir>, code: &'ir Code, ty: TyIx, context: Context) -> Result<Value> {
+fn of_type<'ir>(vm: &mut Vm<'ir>, code: &'ir Code, ty: TyIx, context: Generic) -> Result<Value> {
     vm.check_stack()?;
     match &code.types[ty as usize] {
         Ty::Unknown => singleton(vm, "UnknownType"),
@@ -103,7 +94,7 @@ fn of_type<'ir>(vm: &mut Vm<'ir>, code: &'ir Code, ty: TyIx, context: Context) -
     }
 }
 
-fn of_types<'ir>(vm: &mut Vm<'ir>, code: &'ir Code, types: &[TyIx], context: Context) -> Result<Value> {
+fn of_types<'ir>(vm: &mut Vm<'ir>, code: &'ir Code, types: &[TyIx], context: Generic) -> Result<Value> {
     let mut mirrors = Vec::with_capacity(types.len());
     for &ty in types {
         mirrors.push(of_type(vm, code, ty, context)?);
@@ -114,13 +105,12 @@ fn of_types<'ir>(vm: &mut Vm<'ir>, code: &'ir Code, types: &[TyIx], context: Con
 /// The mirror of a type variable. `find` gives its position among the type parameters of one enclosing declaration.
 fn type_variable(
     vm: &mut Vm<'_>,
-    context: Context,
+    context: Generic,
     find: impl Fn(&Vm<'_>, Generic) -> Option<usize>,
 ) -> Result<Value> {
     let owners: &[Generic] = match context {
-        Context::Class(class) => &[Generic::Class(class)],
-        Context::Alias(alias) => &[Generic::Alias(alias)],
-        Context::Method { class, name } => &[Generic::Method { class, name }, Generic::Class(class)],
+        Generic::Class(_) | Generic::Alias(_) => &[context],
+        Generic::Method { class, .. } => &[context, Generic::Class(class)],
     };
     let found = owners.iter().find_map(|&owner| Some((owner, find(vm, owner)?)));
     let (owner, position) = found.expect("a type variable is a parameter of what it stands in");
