@@ -2,7 +2,7 @@
 
 use pkl_data::tree::{Member, Tree};
 use serde::de::value::{MapDeserializer, SeqDeserializer, StringDeserializer};
-use serde::de::{self, DeserializeOwned, IntoDeserializer, Visitor};
+use serde::de::{self, DeserializeOwned, Deserializer, IntoDeserializer, Visitor};
 use serde::forward_to_deserialize_any;
 use std::fmt;
 use std::sync::Arc;
@@ -62,10 +62,7 @@ impl IntoDeserializer<'_, DeserializeError> for Value<'_> {
 
 /// Visits `items` as a sequence, and fails if the visitor leaves any.
 fn sequence<'de, V: Visitor<'de>>(items: &[Tree], visitor: V) -> Result<V::Value, DeserializeError> {
-    let mut items = SeqDeserializer::new(items.iter().map(Value));
-    let value = visitor.visit_seq(&mut items)?;
-    items.end()?;
-    Ok(value)
+    SeqDeserializer::new(items.iter().map(Value)).deserialize_any(visitor)
 }
 
 /// Visits `entries` as a map, and fails if the visitor leaves any.
@@ -73,10 +70,7 @@ fn map<'de, 'a, V: Visitor<'de>>(
     entries: impl Iterator<Item = (Key<'a>, &'a Tree)>,
     visitor: V,
 ) -> Result<V::Value, DeserializeError> {
-    let mut entries = MapDeserializer::new(entries.map(with_deserializer));
-    let value = visitor.visit_map(&mut entries)?;
-    entries.end()?;
-    Ok(value)
+    MapDeserializer::new(entries.map(with_deserializer)).deserialize_any(visitor)
 }
 
 /// Visits a `Duration` or `DataSize` as a map of `value` and `unit`.
@@ -95,7 +89,7 @@ fn amount<'de, V: Visitor<'de>>(
     map(entries.iter().copied(), visitor)
 }
 
-impl<'de> de::Deserializer<'de> for Value<'_> {
+impl<'de> Deserializer<'de> for Value<'_> {
     type Error = DeserializeError;
 
     fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, DeserializeError> {
@@ -223,7 +217,7 @@ impl IntoDeserializer<'_, DeserializeError> for Key<'_> {
     }
 }
 
-impl<'de> de::Deserializer<'de> for Key<'_> {
+impl<'de> Deserializer<'de> for Key<'_> {
     type Error = DeserializeError;
 
     fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, DeserializeError> {

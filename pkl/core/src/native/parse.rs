@@ -3,8 +3,8 @@
 use pkl_data::read::{json, yaml};
 use pkl_data::tree::{Member, Tree};
 
-use super::render::{flag, text};
-use super::{Table, args};
+use super::Table;
+use super::render::{count, flag, text};
 use crate::convert::{Converters, Step};
 use crate::error::{ErrorCode, Failure, Raised, Result};
 use crate::value::Value;
@@ -35,8 +35,7 @@ fn parse_json(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
 }
 
 fn yaml_options(vm: &mut Vm<'_>, this: Value) -> Result<yaml::Options> {
-    let name = vm.store.symbol("maxCollectionAliases");
-    let max_collection_aliases = usize::try_from(args::int(vm.read_property(this, name)?)).unwrap_or(0);
+    let max_collection_aliases = count(vm, this, "maxCollectionAliases")?;
     Ok(yaml::Options {
         mode: yaml::Mode::parse(&text(vm, this, "mode")?).unwrap_or_default(),
         use_mapping: flag(vm, this, "useMapping")?,

@@ -181,8 +181,8 @@ pub(crate) fn text(vm: &mut Vm<'_>, renderer: Value, name: &str) -> Result<Strin
     }
 }
 
-/// A numeric option of a renderer.
-fn count(vm: &mut Vm<'_>, renderer: Value, name: &str) -> Result<usize> {
+/// A numeric option of a renderer or parser.
+pub(super) fn count(vm: &mut Vm<'_>, renderer: Value, name: &str) -> Result<usize> {
     let name = vm.store.symbol(name);
     match vm.read_property(renderer, name)? {
         Value::Int(number) => Ok(usize::try_from(number).unwrap_or(0)),
