@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use super::shape::{self, Key, KeyText};
+use super::shape::{self, Key, KeyText, Shape};
 use super::walk::Walk;
 use crate::display::{excerpt_as, to_string};
 use crate::error::RenderError;
@@ -45,48 +45,17 @@ pub fn value(value: &Tree, options: &Options) -> Result<String, RenderError> {
 /// If the value has no keys, or holds something that has neither keys nor a text.
 pub fn document(value: &Tree, options: &Options) -> Result<String, RenderError> {
     let mut writer = Writer::new(options);
-    if let Some(text) = value.render_directive() {
-        return Ok(text.to_owned());
-    }
-    let members = match value {
+    match shape::classify(&writer.walk, value)? {
+        Shape::Directive(text) => writer.out.push_str(text),
+        Shape::Members(members) => writer.members(&members)?,
         // At the top elements without any keys are nothing at all.
-        Tree::Dynamic(members) if members.iter().all(|member| matches!(member, Member::Element(_))) => {
-            Vec::new()
+        Shape::Sequence(_) if matches!(value, Tree::Dynamic(_)) => {}
+        Shape::Sequence(_) | Shape::Scalar => {
+            let expected = "`Typed`, `Dynamic`, `Mapping`, or `Map`";
+            return Err(writer.walk.unsupported_document("a Java properties file", expected, value));
         }
-        _ => match keyed_members(value) {
-            Members::Keyed(members) => members,
-            Members::Mixed => return Err(writer.walk.mixed(value)),
-            Members::None => {
-                let expected = "`Typed`, `Dynamic`, `Mapping`, or `Map`";
-                return Err(writer.walk.unsupported_document("a Java properties file", expected, value));
-            }
-        },
-    };
-    writer.members(&members)?;
-    Ok(writer.out)
-}
-
-/// The members of a value: all with keys, some without (`Mixed`), or none because it is not an object or map.
-enum Members<'a> {
-    Keyed(Vec<(Key<'a>, &'a Tree)>),
-    Mixed,
-    None,
-}
-
-fn keyed_members(value: &Tree) -> Members<'_> {
-    match value {
-        Tree::Map(entries) | Tree::Mapping(entries) => {
-            Members::Keyed(entries.iter().map(|(key, value)| (Key::Entry(key), value)).collect())
-        }
-        Tree::Typed(typed) => Members::Keyed(
-            typed.properties.iter().map(|(name, value)| (Key::Property(name), value)).collect(),
-        ),
-        Tree::Dynamic(members) => {
-            let keyed: Vec<_> = members.iter().filter_map(shape::keyed).collect();
-            if keyed.len() == members.len() { Members::Keyed(keyed) } else { Members::Mixed }
-        }
-        _ => Members::None,
     }
+    Ok(writer.out)
 }
 
 struct Writer<'a> {
@@ -124,16 +93,20 @@ impl<'a> Writer<'a> {
 
     /// Writes the line for a scalar under the current key prefix, or the lines for a nested object.
     fn member(&mut self, value: &'a Tree) -> Result<(), RenderError> {
-        let directive = value.render_directive();
-        match keyed_members(value) {
-            Members::Keyed(members) if directive.is_none() => {
+        // The official evaluator takes an object with elements for a listing here.
+        if let Tree::Dynamic(members) = value
+            && members.iter().any(|member| matches!(member, Member::Element(_)))
+        {
+            return Err(self.walk.unsupported_as("Listing", &excerpt_as("Listing", value)));
+        }
+        let directive = match shape::classify(&self.walk, value)? {
+            Shape::Members(members) => {
                 self.prefix.push('.');
                 return self.members(&members);
             }
-            // The official evaluator takes an object with elements for a listing here.
-            Members::Mixed => return Err(self.walk.unsupported_as("Listing", &excerpt_as("Listing", value))),
-            _ => {}
-        }
+            Shape::Directive(text) => Some(text),
+            Shape::Sequence(_) | Shape::Scalar => None,
+        };
         self.out.push_str(&self.prefix);
         self.out.push_str(" = ");
         match directive {

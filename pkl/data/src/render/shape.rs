@@ -86,7 +86,7 @@ fn dynamic<'a>(walk: &Walk<'a>, value: &'a Tree, members: &'a [Member]) -> Resul
 }
 
 /// The key and value of a member that has a key.
-pub(super) fn keyed(member: &Member) -> Option<(Key<'_>, &Tree)> {
+fn keyed(member: &Member) -> Option<(Key<'_>, &Tree)> {
     match member {
         Member::Property(name, value) => Some((Key::Property(name), value)),
         Member::Entry(key, value) => Some((Key::Entry(key), value)),
