@@ -54,5 +54,6 @@ pub use host::{Cancellation, Limits};
 pub use inspect::{Definition, Identity, PropertyRead};
 pub use items::Item;
 pub use session::{DetailedSession, Handle, MemberPlaces, Session};
-pub use view::{ClassHandle, CodeSpan, Key, Member, Members, ObjectView, SourceId, View};
+pub use view::{ClassHandle, CodeSpan, Key, Member, ObjectView, SourceId, View};
+pub use vm::amend::ObjectKind;
 pub use vm::operands::Operand;

@@ -48,22 +48,9 @@ pub struct ObjectView {
     /// Its class.
     pub class: ClassHandle,
     /// Which kind of members it has.
-    pub kind: Members,
+    pub kind: ObjectKind,
     /// The visible members in order.
     pub members: Vec<Member>,
-}
-
-/// Which kind of members an object has.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Members {
-    /// Properties, entries and elements: a `Dynamic`.
-    Any,
-    /// Elements: a `Listing`.
-    Elements,
-    /// Entries: a `Mapping`.
-    Entries,
-    /// Properties: an instance of any other class.
-    Properties,
 }
 
 /// A member of an object.
@@ -145,12 +132,7 @@ impl<E: From<DetailedError>> Session<'_, '_, E> {
 
     fn view_object(&mut self, object: ObjectId) -> Result<ObjectView, E> {
         let class = self.vm().heap.object(object).class;
-        let kind = match self.attempt(|vm| vm.object_kind(class))? {
-            ObjectKind::Dynamic => Members::Any,
-            ObjectKind::Listing => Members::Elements,
-            ObjectKind::Mapping => Members::Entries,
-            ObjectKind::Typed => Members::Properties,
-        };
+        let kind = self.attempt(|vm| vm.object_kind(class))?;
         let members = self.vm().members_of(object);
         let member = |(key, slot)| {
             let key = match key {

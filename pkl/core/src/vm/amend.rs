@@ -29,10 +29,14 @@ pub(crate) fn duplicate(name: &str) -> Failure {
 
 /// Which members an object can have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum ObjectKind {
+pub enum ObjectKind {
+    /// Properties, entries and elements.
     Dynamic,
+    /// Elements.
     Listing,
+    /// Entries.
     Mapping,
+    /// Properties: an instance of any other class.
     Typed,
 }
 

@@ -145,7 +145,7 @@ impl Walk<'_, '_, '_> {
             View::Items(items) => parts.extend(items.iter().map(|item| (*item, span))),
             View::Map(entries) => parts.extend(entries.iter().map(|(_, item)| (*item, span))),
             View::Object(object)
-                if matches!(object.kind, pkl_core::Members::Elements | pkl_core::Members::Entries) =>
+                if matches!(object.kind, pkl_core::ObjectKind::Listing | pkl_core::ObjectKind::Mapping) =>
             {
                 for member in &object.members {
                     let code = if depth == 0 { member.place } else { None };

@@ -6,7 +6,7 @@ use super::{Stop, Walk};
 use formwork_core_model::{Children, ErrorCode, Expr, ExprLeaf, Json, Members, Path, SourceNode, Span};
 use formwork_forma_model::{references, secret};
 use indexmap::IndexMap;
-use pkl_core::{CodeSpan, Handle, Key, Member, Members as Kind, ObjectView, View};
+use pkl_core::{CodeSpan, Handle, Key, Member, ObjectKind, ObjectView, View};
 use std::sync::Arc;
 
 /// The property of resources and sub-resources that names the properties which keep their stored values.
@@ -218,7 +218,8 @@ impl Walk<'_, '_, '_> {
     /// Lowers an object whose class has no special role.
     fn data(&mut self, value: Handle, object: &ObjectView, at: ValueLocation) -> Result<Lowered, Stop> {
         let elements = object.members.iter().filter(|member| matches!(member.key, Key::Element(_))).count();
-        let is_array = object.kind == Kind::Elements || (elements > 0 && elements == object.members.len());
+        let is_array =
+            object.kind == ObjectKind::Listing || (elements > 0 && elements == object.members.len());
         if elements > 0 && !is_array {
             let message = "An object with both elements and properties can't be sent";
             self.report(at.span, ErrorCode::WrongType, message);
@@ -227,7 +228,9 @@ impl Walk<'_, '_, '_> {
         let mut members = Vec::with_capacity(object.members.len());
         for member in &object.members {
             let (key, keeps_null) = match &member.key {
-                Key::Property(name) => (Arc::clone(name), at.keeps_nulls && object.kind == Kind::Any),
+                Key::Property(name) => {
+                    (Arc::clone(name), at.keeps_nulls && object.kind == ObjectKind::Dynamic)
+                }
                 Key::Element(_) => (Arc::default(), true),
                 Key::Entry(key) => match self.key(*key, at)? {
                     Some(key) => (key, true),

@@ -3,7 +3,7 @@
 use crate::lower::Walk;
 use crate::lower::values::ValueLocation;
 use formwork_core_model::{Diagnostic, ErrorCode, Path, Span};
-use pkl_core::{Handle, Key, Members, ObjectView, View};
+use pkl_core::{Handle, Key, ObjectKind, ObjectView, View};
 
 const SENSITIVE: &str = "sensitive";
 
@@ -31,7 +31,7 @@ impl Walk<'_, '_, '_> {
             _ => "NAME",
         };
         // A class without a `value` has its own meaning for `sensitive`.
-        let has_class = object.kind == Members::Properties;
+        let has_class = object.kind == ObjectKind::Typed;
         let may_hold_secret = has_value || (!has_class && object.members.len() > 1);
         if may_hold_secret && self.is_flagged_sensitive(value) {
             self.report_argument(not_hidden(name, has_class), value, object, SENSITIVE, at.span);
@@ -102,7 +102,7 @@ fn not_hidden(name: &str, has_class: bool) -> Diagnostic {
 
 /// The first of Terraform's arguments in an object without a class, if it has only those and `value`.
 fn output_argument(object: &ObjectView) -> Option<&str> {
-    if object.kind != Members::Any {
+    if object.kind != ObjectKind::Dynamic {
         return None;
     }
     let mut first = None;

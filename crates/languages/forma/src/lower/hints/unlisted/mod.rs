@@ -14,7 +14,7 @@ use crate::lower::sources::is_foreign;
 use crate::lower::{Stop, Walk};
 use formwork_core_model::{Diagnostic, ErrorCode, Path, Span, Suggest};
 use mentions::{Mention, Mentions, Receiver, mentions_in};
-use pkl_core::{CodeSpan, Definition, Handle, Identity, Key, Members, SourceId, View};
+use pkl_core::{CodeSpan, Definition, Handle, Identity, Key, ObjectKind, SourceId, View};
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
@@ -309,8 +309,8 @@ impl Walk<'_, '_, '_> {
         match self.session.view(value).ok()? {
             View::Items(_) => Some(""),
             View::Map(_) => Some(".values"),
-            View::Object(object) if object.kind == Members::Entries => Some(".toMap().values"),
-            View::Object(object) if object.kind == Members::Properties => None,
+            View::Object(object) if object.kind == ObjectKind::Mapping => Some(".toMap().values"),
+            View::Object(object) if object.kind == ObjectKind::Typed => None,
             View::Object(object) => {
                 object.members.iter().all(|member| matches!(member.key, Key::Element(_))).then_some("")
             }

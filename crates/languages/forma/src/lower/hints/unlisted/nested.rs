@@ -10,7 +10,7 @@ use crate::lower::Walk;
 use crate::lower::hints::scopes::{Holder, Kind, Module};
 use crate::lower::sources::is_foreign;
 use formwork_core_model::Diagnostics;
-use pkl_core::{CodeSpan, Definition, Handle, Key, Members, SourceId, View};
+use pkl_core::{CodeSpan, Definition, Handle, Key, ObjectKind, SourceId, View};
 use pkl_parser::Span;
 use pkl_parser::ast::ExprKind;
 use std::collections::HashSet;
@@ -146,7 +146,7 @@ impl Walk<'_, '_, '_> {
     fn lists_any(&mut self, value: Handle, search: &mut Search) -> bool {
         let items: Vec<Handle> = match self.session.view(value) {
             Ok(View::Items(items)) => items,
-            Ok(View::Object(object)) if object.kind != Members::Properties => {
+            Ok(View::Object(object)) if object.kind != ObjectKind::Typed => {
                 let elements = object.members.iter().filter(|member| matches!(member.key, Key::Element(_)));
                 let elements = elements.take(MAX_MEMBERS);
                 elements.filter_map(|member| search.probe(|| self.session.probe_member(member))).collect()
