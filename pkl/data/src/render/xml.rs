@@ -7,7 +7,7 @@ use super::walk::{KeyKind, Step, Walk};
 use crate::display::{excerpt, one_line};
 use crate::error::{RenderError, RenderErrorCode};
 use crate::number::float_to_string;
-use crate::tree::{ClassName, Member, Tree, Typed};
+use crate::tree::{ClassName, Member, Tree};
 
 mod names;
 
@@ -138,7 +138,8 @@ pub fn is_directive(class: &ClassName) -> bool {
 }
 
 /// Recognises an `xml.Comment`, `xml.CData` or `xml.Inline`.
-fn special(typed: &Typed) -> Option<Special<'_>> {
+fn special(value: &Tree) -> Option<Special<'_>> {
+    let Tree::Typed(typed) = value else { return None };
     let text = || match typed.property("text") {
         Some(Tree::String(text)) => Some(&**text),
         _ => None,
@@ -180,18 +181,12 @@ impl<'a> Writer<'a> {
         if let Some(element) = element(value) {
             return self.element(element, |writer| writer.elements_of(value));
         }
-        if let Tree::Typed(typed) = value
-            && let Some(special) = special(typed)
-        {
-            return match special {
-                Special::Inline(_) => {
-                    let message = format!("`xml.Inline` is not supported here.\nValue: {}", excerpt(value));
-                    Err(self.walk.error(RenderErrorCode::UnsupportedValue, message))
-                }
-                special => self.special(&special),
-            };
+        match special(value) {
+            // `inline` refuses the `xml.Inline` itself.
+            Some(Special::Inline(_)) => self.inline(value),
+            Some(special) => self.special(&special),
+            None => self.content(value),
         }
-        self.content(value)
     }
 
     /// Writes the value of an `xml.Inline` without an element around it. It must not be an element or another `Inline`.
@@ -246,8 +241,7 @@ impl<'a> Writer<'a> {
         }
         let name = match value {
             Tree::Null => return Ok(()),
-            Tree::Typed(typed) => match special(typed) {
-                Some(Special::Inline(inner)) => return self.inline(inner),
+            Tree::Typed(typed) => match special(value) {
                 Some(special) => return self.special(&special),
                 None if value.render_directive().is_some() => return self.content(value),
                 None => typed.class.simple_name().to_owned(),
@@ -299,10 +293,7 @@ impl<'a> Writer<'a> {
             Ok(KeyText::Text(text) | KeyText::Directive(text)) => text,
             Err(key) => return Err(self.walk.unsupported_key(owner, key, KeyKind::NonString)),
         };
-        let special = match value {
-            Tree::Typed(typed) => special(typed),
-            _ => None,
-        };
+        let special = special(value);
         if let Some(Special::Inline(inner)) = special {
             return self.inline(inner);
         }

@@ -123,16 +123,9 @@ impl<'a> Writer<'a> {
 
     /// A value at the very beginning: a scalar without the space that goes before it elsewhere.
     fn first(&mut self, value: &'a Tree) -> Result<(), RenderError> {
-        match shape::classify(&self.walk, value)? {
-            Shape::Directive(text) => self.out.push_str(text),
-            Shape::Scalar => {
-                self.scalar(value, 0)?;
-                self.out.remove(0);
-            }
-            Shape::Sequence(items) if items.is_empty() => self.out.push_str(" []"),
-            Shape::Sequence(items) => self.sequence(&items, 0)?,
-            Shape::Members(members) if self.is_empty(value, &members) => self.out.push_str(" {}"),
-            Shape::Members(members) => self.members(value, &members, 0)?,
+        self.after_indicator(value, 0, 0)?;
+        if matches!(shape::classify(&self.walk, value)?, Shape::Scalar) {
+            self.out.remove(0);
         }
         Ok(())
     }
