@@ -40,8 +40,8 @@ pub fn excerpt(value: &Tree) -> String {
 
 /// As [`excerpt`], of an object that is shown as one of another class.
 pub(crate) fn excerpt_as(class: &str, value: &Tree) -> String {
-    let mut writer = Writer { out: format!("new {class} "), limit: LIMIT, layout: Layout::OneLine, depth: 0 };
-    writer.body(value);
+    let mut writer = Writer { out: String::new(), limit: LIMIT, layout: Layout::OneLine, depth: 0 };
+    writer.object(class, value);
     truncated(writer.out)
 }
 
@@ -109,15 +109,9 @@ impl Writer {
                 self.call("Map", entries.iter().flat_map(|(key, value)| [key, value]), Self::value);
             }
             Tree::Class(name) | Tree::TypeAlias(name) => self.out.push_str(&name.to_string()),
-            Tree::Listing(_)
-            | Tree::Mapping(_)
-            | Tree::Dynamic(_)
-            | Tree::Typed(_)
-            | Tree::Function { .. } => {
-                self.out.push_str("new ");
-                self.out.push_str(&simple_class_name(value));
-                self.out.push(' ');
-                self.body(value);
+            Tree::Typed(typed) => self.object(typed.class.simple_name(), value),
+            Tree::Listing(_) | Tree::Mapping(_) | Tree::Dynamic(_) | Tree::Function { .. } => {
+                self.object(&value.class_name(), value);
             }
         }
     }
@@ -136,6 +130,12 @@ impl Writer {
             item(self, value);
         }
         self.out.push(')');
+    }
+
+    /// Appends `new`, the name of a class, and the members of an object.
+    fn object(&mut self, class: &str, value: &Tree) {
+        self.out.extend(["new ", class, " "]);
+        self.body(value);
     }
 
     /// The members of an object in braces.
@@ -218,15 +218,6 @@ fn is_object(value: &Tree) -> bool {
         value,
         Tree::Listing(_) | Tree::Mapping(_) | Tree::Dynamic(_) | Tree::Typed(_) | Tree::Function { .. }
     )
-}
-
-/// The class name that follows `new`, without its module.
-fn simple_class_name(value: &Tree) -> String {
-    match value {
-        Tree::Typed(typed) if typed.class.is_module_class => "ModuleClass".to_owned(),
-        Tree::Typed(typed) => typed.class.name.to_string(),
-        other => other.class_name(),
-    }
 }
 
 /// `Regex("…")` with the delimiters that need no escapes.

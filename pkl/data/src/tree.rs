@@ -147,6 +147,12 @@ pub struct Typed {
 }
 
 impl Typed {
+    /// The text of a property, if it has one of this name that is a string.
+    pub(crate) fn text(&self, name: &str) -> Option<&str> {
+        let Tree::String(text) = self.property(name)? else { return None };
+        Some(text)
+    }
+
     /// The value of a property, if it has one of this name.
     pub fn property(&self, name: &str) -> Option<&Tree> {
         self.properties.iter().find(|(key, _)| &**key == name).map(|(_, value)| value)
@@ -259,12 +265,8 @@ impl Tree {
 
     /// The text of a `RenderDirective`: what every renderer writes as it is.
     pub fn render_directive(&self) -> Option<&str> {
-        let Self::Typed(typed) = self else { return None };
-        if !typed.class.is_render_directive() {
-            return None;
-        }
-        match typed.property("text") {
-            Some(Self::String(text)) => Some(text),
+        match self {
+            Self::Typed(typed) if typed.class.is_render_directive() => typed.text("text"),
             _ => None,
         }
     }
@@ -287,10 +289,7 @@ impl Tree {
         if !typed.class.is("pkl.base", "PcfRenderDirective") {
             return None;
         }
-        let text = |name| match typed.property(name) {
-            Some(Self::String(text)) => &**text,
-            _ => "",
-        };
+        let text = |name| typed.text(name).unwrap_or_default();
         Some((text("before"), typed.property("value")?, text("after")))
     }
 }

@@ -216,10 +216,7 @@ fn call(typed: &Typed) -> Option<(&'static str, &str, &'static str)> {
     } else {
         return None;
     };
-    match typed.property(property) {
-        Some(Tree::String(argument)) => Some((before, argument, after)),
-        _ => None,
-    }
+    Some((before, typed.text(property)?, after))
 }
 
 /// Whether it has several lines and the first of them with any text isn't indented.

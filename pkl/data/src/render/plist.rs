@@ -46,20 +46,10 @@ pub fn value(value: &Tree, options: &Options) -> Result<String, RenderError> {
 /// If the value is a scalar, or a property list can't hold it.
 pub fn document(value: &Tree, options: &Options) -> Result<String, RenderError> {
     let mut writer = Writer::new(options);
-    let is_document = matches!(
-        value,
-        Tree::Typed(_)
-            | Tree::Dynamic(_)
-            | Tree::Listing(_)
-            | Tree::Mapping(_)
-            | Tree::List(_)
-            | Tree::Set(_)
-            | Tree::Map(_)
-    );
     if matches!(value, Tree::Function { .. }) {
         return Err(writer.walk.unsupported(value));
     }
-    if !is_document {
+    if !shape::has_members(value) {
         let expected = "`Typed`, `Dynamic`, `Listing`, `Mapping`, `List`, `Set`, or `Map`";
         return Err(writer.walk.unsupported_document("an XML property list", expected, value));
     }

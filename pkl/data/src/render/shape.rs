@@ -73,6 +73,12 @@ pub(super) fn classify<'a>(walk: &Walk<'a>, value: &'a Tree) -> Result<Shape<'a>
     })
 }
 
+/// Whether a value is an object or a collection.
+pub(super) fn has_members(value: &Tree) -> bool {
+    let is_object = matches!(value, Tree::Typed(_) | Tree::Dynamic(_) | Tree::Listing(_) | Tree::Mapping(_));
+    is_object || matches!(value, Tree::List(_) | Tree::Set(_) | Tree::Map(_))
+}
+
 /// A `Dynamic` is a sequence if it has only elements, and keyed members if it has none. A mixture is an error.
 fn dynamic<'a>(walk: &Walk<'a>, value: &'a Tree, members: &'a [Member]) -> Result<Shape<'a>, RenderError> {
     let elements = members.iter().filter(|member| matches!(member, Member::Element(_))).count();

@@ -4,6 +4,7 @@ use std::fmt::Write as _;
 use std::sync::Arc;
 
 use super::json::push_string;
+use super::shape::has_members;
 use super::walk::{Step, Walk};
 use crate::display::{excerpt, one_line};
 use crate::error::{RenderError, RenderErrorCode};
@@ -129,18 +130,8 @@ impl<'a> Writer<'a> {
             return Err(self.walk.error(RenderErrorCode::UnsupportedKey, message));
         }
         let Some(declared) = &field_type.exact_class else { return Ok(()) };
-        let is_message = matches!(
-            value,
-            Tree::Typed(_)
-                | Tree::Dynamic(_)
-                | Tree::List(_)
-                | Tree::Set(_)
-                | Tree::Map(_)
-                | Tree::Listing(_)
-                | Tree::Mapping(_)
-        );
         let actual = value.class_name();
-        if !is_message || value.render_directive().is_some() || *actual == **declared {
+        if !has_members(value) || value.render_directive().is_some() || *actual == **declared {
             return Ok(());
         }
         let message = format!("Cannot render subtype {declared} of specified type {actual} in protobuf.");

@@ -140,15 +140,11 @@ pub fn is_directive(class: &ClassName) -> bool {
 /// Recognises an `xml.Comment`, `xml.CData` or `xml.Inline`.
 fn special(value: &Tree) -> Option<Special<'_>> {
     let Tree::Typed(typed) = value else { return None };
-    let text = || match typed.property("text") {
-        Some(Tree::String(text)) => Some(&**text),
-        _ => None,
-    };
     if typed.class.is("pkl.xml", "Comment") {
         let is_block = !matches!(typed.property("isBlockFormat"), Some(Tree::Bool(false)));
-        Some(Special::Comment { text: text()?, is_block })
+        Some(Special::Comment { text: typed.text("text")?, is_block })
     } else if typed.class.is("pkl.xml", "CData") {
-        Some(Special::CData(text()?))
+        Some(Special::CData(typed.text("text")?))
     } else if typed.class.is("pkl.xml", "Inline") {
         Some(Special::Inline(typed.property("value")?))
     } else {
