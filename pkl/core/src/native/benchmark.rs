@@ -101,7 +101,7 @@ fn measure<'ir>(
         vm.check_count(samples.len())?;
         samples.push(nanoseconds(vm, repetitions, &mut work)?);
     }
-    benchmark_result(vm, count, repetitions, is_verbose.then_some(&samples), &samples)
+    benchmark_result(vm, count, repetitions, is_verbose, &samples)
 }
 
 /// How many runs of `once` nanoseconds fit into `time`, from one up to `MAX_REPETITIONS`.
@@ -128,12 +128,12 @@ fn nanoseconds<'ir>(
     Ok(start.elapsed().as_secs_f64() * 1e9 / f64::from(repetitions))
 }
 
-/// Builds a `BenchmarkResult` with the statistics of `samples`, in nanoseconds. `shown` holds the samples to list.
+/// Builds a `BenchmarkResult` with the statistics of `samples`, in nanoseconds. A verbose one lists them too.
 fn benchmark_result(
     vm: &mut Vm<'_>,
     count: i64,
     repetitions: u32,
-    shown: Option<&Vec<f64>>,
+    is_verbose: bool,
     samples: &[f64],
 ) -> Result<Value> {
     let duration = |vm: &mut Vm<'_>, nanoseconds: f64| {
@@ -151,12 +151,11 @@ fn benchmark_result(
         ("stdev", deviation),
         ("error", CONFIDENCE * deviation / len.sqrt()),
     ];
-    let samples = match shown {
-        Some(samples) => {
-            let samples = samples.iter().map(|&sample| duration(vm, sample)).collect();
-            Value::List(vm.heap.add_list(samples))
-        }
-        None => Value::NULL,
+    let samples = if is_verbose {
+        let samples = samples.iter().map(|&sample| duration(vm, sample)).collect();
+        Value::List(vm.heap.add_list(samples))
+    } else {
+        Value::NULL
     };
     let mut fields = vec![
         ("iterations", Value::Int(count)),

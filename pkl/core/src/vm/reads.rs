@@ -123,8 +123,7 @@ impl<'ir> Vm<'ir> {
         let uri = self.heap.string(uri);
         let text = self.heap.string(String::from_utf8_lossy(&bytes));
         let bytes = Value::Bytes(self.heap.add_bytes(bytes));
-        let words = [self.words.uri, self.words.text, self.words.bytes];
-        let properties: Vec<_> = words.into_iter().zip([uri, text, bytes]).collect();
+        let properties = [(self.words.uri, uri), (self.words.text, text), (self.words.bytes, bytes)];
         Ok(self.make_typed(class, &properties))
     }
 }

@@ -2,13 +2,12 @@
 
 use pkl_data::{identifier, literal};
 use std::fmt::Write as _;
-use std::sync::Arc;
 
 use super::Vm;
 use super::force::Undefined;
 use super::iterate::MemberKey;
 use crate::error::{ErrorCode, Raised, Result};
-use crate::heap::ClassKind;
+use crate::native::reflect::simple_name;
 use crate::value::{ObjectId, Value};
 
 /// How members of objects are laid out.
@@ -109,10 +108,7 @@ impl Writer {
                 let _infallible = write!(self.out, "Bytes({})", shown.join(", "));
             }
             Value::Class(id) => self.out.push_str(&vm.class_name(id)),
-            Value::TypeAlias(id) => {
-                let name = Arc::clone(&vm.heap.alias(id).display_name);
-                self.out.push_str(&name);
-            }
+            Value::TypeAlias(id) => self.out.push_str(&vm.heap.alias(id).display_name),
             Value::Function(id) => {
                 let _infallible = write!(self.out, "new Function{} {{}}", vm.heap.function(id).arity);
             }
@@ -140,11 +136,7 @@ impl Writer {
                 self.out.push_str(&vm.reference_text(object, |vm, part| vm.write(part, Layout::OneLine))?);
             }
             Value::Object(object) => {
-                let class = vm.heap.object(object).class;
-                let name = match vm.heap.class(class).kind {
-                    ClassKind::Module => "ModuleClass".into(),
-                    ClassKind::Declared => vm.text_of(vm.heap.class(class).name),
-                };
+                let name = simple_name(vm, vm.heap.object(object).class);
                 let _infallible = write!(self.out, "new {name} ");
                 self.body(vm, object)?;
             }
@@ -212,21 +204,16 @@ impl Writer {
         match value {
             Some(Value::Object(object)) if !vm.is_reference(object) => {
                 self.out.push(' ');
-                self.body(vm, object)
+                self.body(vm, object)?;
             }
-            Some(Value::Function(_)) => {
-                self.out.push_str(" {}");
-                Ok(())
-            }
+            Some(Value::Function(_)) => self.out.push_str(" {}"),
             Some(value) => {
                 self.out.push_str(" = ");
-                self.value(vm, value)
+                self.value(vm, value)?;
             }
-            None => {
-                self.out.push_str(" = ?");
-                Ok(())
-            }
+            None => self.out.push_str(" = ?"),
         }
+        Ok(())
     }
 
     fn start_line(&mut self) {

@@ -142,17 +142,13 @@ impl<'ir> Vm<'ir> {
         let (kept, frame) = self.enter_type_ref(check);
         let result = self.default_of_type(kept.code, kept.ty, &frame);
         self.stack.truncate(frame.base);
-        match result? {
-            Some(value) => Ok(value),
-            None => {
-                let message = "Tried to read property `default` but its value is undefined.";
-                let error = Raised::new(ErrorCode::UndefinedValue, message)
-                    .with_detail(Detail::UndefinedProperty { name: "default".into() });
-                Err(error
-                    .locate(kept.code.module, kept.code.type_spans[kept.ty as usize])
-                    .leave(|| "default".to_owned()))
-            }
-        }
+        result?.ok_or_else(|| {
+            let message = "Tried to read property `default` but its value is undefined.";
+            Raised::new(ErrorCode::UndefinedValue, message)
+                .with_detail(Detail::UndefinedProperty { name: "default".into() })
+                .locate(kept.code.module, kept.code.type_spans[kept.ty as usize])
+                .leave(|| "default".to_owned())
+        })
     }
 
     /// The instance of a class that sets nothing. It is created once and shared.
@@ -168,30 +164,24 @@ impl<'ir> Vm<'ir> {
 
     /// The value that `new T { … }` amends: the default of `T`. Fails if `T` cannot be instantiated.
     pub(crate) fn instance_parent(&mut self, code: &'ir Code, ty: TyIx, frame: &Frame<'ir>) -> Result<Value> {
+        let span = code.type_spans[ty as usize];
         if let Ty::Module(level) = code.types[ty as usize] {
             let class = self.module_class(frame, level)?;
-            self.check_instantiable(class)
-                .map_err(|error| error.locate(code.module, code.type_spans[ty as usize]))?;
+            self.check_instantiable(class).map_err(|error| error.locate(code.module, span))?;
         }
         if let Ty::Named { args, .. } = &code.types[ty as usize]
             && let Some(Resolved::Class(class)) = self.resolve_type(code, ty)?
         {
-            self.check_instantiable(class)
-                .map_err(|error| error.locate(code.module, code.type_spans[ty as usize]))?;
+            self.check_instantiable(class).map_err(|error| error.locate(code.module, span))?;
             if args.is_empty() {
                 return Ok(Value::Object(self.default_instance(class)));
             }
         }
-        match self.default_of_type(code, ty, frame)? {
-            Some(value) => Ok(value),
-            None => {
-                let module = self.store.module(code.module);
-                let text = code.type_spans[ty as usize].text(&module.source);
-                let message = format!("Cannot instantiate type `{text}`.");
-                Err(Raised::new(ErrorCode::InvalidClass, message)
-                    .locate(code.module, code.type_spans[ty as usize]))
-            }
-        }
+        self.default_of_type(code, ty, frame)?.ok_or_else(|| {
+            let text = span.text(&self.store.module(code.module).source);
+            let message = format!("Cannot instantiate type `{text}`.");
+            Raised::new(ErrorCode::InvalidClass, message).locate(code.module, span)
+        })
     }
 
     /// Checks the result of `new T { … }` against `T`. A plain name without type arguments needs no check.

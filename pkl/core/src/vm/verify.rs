@@ -110,13 +110,9 @@ impl<'ir> Vm<'ir> {
 
     /// Verifies the type that `code` was lowered from, including its `Reference<…>` arguments.
     fn verify_types(&mut self, code: &'ir Code) -> Result<()> {
-        match code.ty {
-            Some(ty) => {
-                self.verify_type(code, ty)?;
-                self.verify_referents(code, ty)
-            }
-            None => Ok(()),
-        }
+        let Some(ty) = code.ty else { return Ok(()) };
+        self.verify_type(code, ty)?;
+        self.verify_referents(code, ty)
     }
 
     /// Fails unless each name in a type resolves, and has either no type arguments or the right number.
@@ -136,9 +132,8 @@ impl<'ir> Vm<'ir> {
                 }
                 all(self, args)
             }
-            Ty::Nullable(inner) => self.verify_type(code, *inner),
+            Ty::Nullable(inner) | Ty::Constrained { base: inner, .. } => self.verify_type(code, *inner),
             Ty::Union { members, .. } => all(self, members),
-            Ty::Constrained { base, .. } => self.verify_type(code, *base),
             Ty::Function { params, result } => {
                 all(self, params)?;
                 self.verify_type(code, *result)

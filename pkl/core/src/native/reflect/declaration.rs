@@ -221,7 +221,7 @@ fn name(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
 }
 
 /// The name of a class without its module.
-pub(in super::super) fn simple_name(vm: &Vm<'_>, class: ClassId) -> Arc<str> {
+pub(crate) fn simple_name(vm: &Vm<'_>, class: ClassId) -> Arc<str> {
     let record = vm.class(class);
     match record.kind {
         ClassKind::Module => "ModuleClass".into(),

@@ -14,7 +14,8 @@ mod module;
 mod types;
 
 pub(super) use class::{METHODS as CLASS_METHODS, PROPERTIES as CLASS};
-pub(super) use declaration::{PROPERTIES as DECLARATION, simple_name};
+pub(super) use declaration::PROPERTIES as DECLARATION;
+pub(crate) use declaration::simple_name;
 pub(super) use member::PROPERTIES as MEMBER;
 pub(super) use module::{METHODS as FUNCTIONS, PROPERTIES as MODULE};
 pub(super) use types::{METHODS as TYPE_METHODS, PROPERTIES as TYPE};
