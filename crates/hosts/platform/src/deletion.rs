@@ -71,7 +71,7 @@ fn delete_owned(
     object: &StoredObject,
     force: bool,
 ) -> Result<(), DomainError> {
-    let owned = entry.kind().list_owned_members();
+    let owned = entry.definition().owned_members;
     if owned.is_empty() {
         return Ok(());
     }
@@ -303,7 +303,7 @@ fn holders(tx: &mut dyn DomainTx, object: &StoredObject) -> Result<Vec<StoredObj
             }
         }
         // An owner links to the object, so it is found by a query.
-        for name in entry.kind().list_owned_members() {
+        for name in entry.definition().owned_members {
             holders.extend(tx.list(&query(entry.name(), name, object).page(1, 0))?.items);
         }
     }

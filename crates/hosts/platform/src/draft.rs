@@ -376,7 +376,7 @@ impl<'a> Draft<'a> {
         properties: Secret<Json>,
         mut secrets: BTreeSet<Path>,
     ) -> Result<Self, Refusal> {
-        let public = entry.kind().list_non_secret_properties();
+        let public = entry.definition().non_secret_properties;
         let exposed = secrets.iter().find(|path| top_level(path).is_some_and(|name| public.contains(&name)));
         if let Some(path) = exposed {
             let message = format!("`{path}` cannot be secret: it is a key that others see");
@@ -481,7 +481,7 @@ impl<'a> Draft<'a> {
     ) -> Result<(), DomainError> {
         let Some(project) = self.home else { return Ok(()) };
         // The version comes first, because the mark against a pause records its number.
-        if let Some(versions) = self.entry.kind().describe_versions() {
+        if let Some(versions) = self.entry.definition().versions {
             let written = VersionedWrite {
                 key: self.env.key,
                 id: self.id,
@@ -514,7 +514,7 @@ impl<'a> Draft<'a> {
     /// message may quote them.
     fn conflicts(&self) -> impl FnOnce(DomainError) -> DomainError + use<> {
         let kind = self.entry.kind();
-        let public = kind.list_non_secret_properties().iter();
+        let public = self.entry.definition().non_secret_properties.iter();
         let told = public.filter_map(|name| self.properties.expose().as_object()?.get_key_value(*name));
         let told = Json::Object(told.map(|(name, value)| (name.clone(), value.clone())).collect());
         move |error| match &error {

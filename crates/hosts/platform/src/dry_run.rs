@@ -117,7 +117,7 @@ impl Platform {
     /// Whether a property may be part of a unique key of its type.
     pub fn may_be_key(type_name: &TypeName, property: &str) -> bool {
         Self::declarable(type_name)
-            .is_some_and(|entry| entry.kind().list_non_secret_properties().contains(&property))
+            .is_some_and(|entry| entry.definition().non_secret_properties.contains(&property))
     }
 }
 
@@ -193,7 +193,7 @@ impl DryRun<'_> {
             // The path of a document is a key of its file.
             for (id, type_name, field) in self.tx.links_to(&holder, MAX_LINKS)? {
                 let owner = registry::catalog().entry(&type_name);
-                if owner.is_some_and(|owner| owner.kind().list_owned_members().contains(&field.as_str())) {
+                if owner.is_some_and(|owner| owner.definition().owned_members.contains(&field.as_str())) {
                     objection.key_holders.push(id);
                 }
             }

@@ -84,7 +84,7 @@ pub(crate) fn first_history(
         }
     }
     // Owned objects are deleted too, and may have history of their own.
-    for id in entry.kind().list_owned_members().iter().filter_map(|name| object.doc["system"][*name].as_str())
+    for id in entry.definition().owned_members.iter().filter_map(|name| object.doc["system"][*name].as_str())
     {
         along.extend(tx.get(id)?);
     }

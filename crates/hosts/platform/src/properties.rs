@@ -88,7 +88,7 @@ fn check_property(
 
 /// Checks that a property which names the object has no invisible characters.
 fn check_name(entry: &TypeEntry, property: &str, value: Node<'_>, findings: &mut Findings) {
-    if property != LABEL && !entry.kind().list_name_properties().contains(&property) {
+    if property != LABEL && !entry.definition().name_properties.contains(&property) {
         return;
     }
     let Some(problem) = value.known_text().and_then(|name| name_problem(&name)) else { return };

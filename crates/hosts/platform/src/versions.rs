@@ -31,7 +31,7 @@ pub(crate) fn find_version(
     object: &StoredObject,
     number: u64,
 ) -> Result<Option<StoredObject>, DomainError> {
-    let Some(versions) = entry_of(catalog, object)?.kind().describe_versions() else { return Ok(None) };
+    let Some(versions) = entry_of(catalog, object)?.definition().versions else { return Ok(None) };
     // `add` gives each record this key.
     let key = UniqueKey { key: VERSION.to_owned(), value: format!("{}:{number}", object.id) };
     tx.find(object.project.as_ref(), versions.name, &key)

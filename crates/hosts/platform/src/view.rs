@@ -69,10 +69,10 @@ pub(crate) fn representation(entry: &TypeEntry, object: &StoredObject) -> Result
         }
         members.insert(name.to_string(), shown.get(&**name).cloned().unwrap_or_default());
     }
-    if entry.kind().describe_versions().is_some() {
+    if entry.definition().versions.is_some() {
         members.insert(VERSION.to_owned(), document.system.get(VERSION).cloned().unwrap_or_default());
     }
-    for extra in entry.kind().list_extra_fields() {
+    for extra in entry.definition().extra_fields {
         members.insert(extra.name.to_owned(), extra.value_in(&document.system));
     }
     // This hook overwrites the placeholders of some extra fields.

@@ -46,6 +46,53 @@ pub(crate) struct Definition {
     pub(crate) srn_type: &'static str,
     pub(crate) dependents: &'static [Dependents],
     pub(crate) route: &'static RestRoute,
+    /// The fields that REST shows beyond id, project, times and declared properties, with the JSON Schema of
+    /// each.
+    pub(crate) extra_fields: &'static [Extra],
+    /// The property that holds the parent's id, for a type that access policies address by its parent's resource
+    /// name (SRN).
+    pub(crate) srn_parent: Option<&'static str>,
+    /// The properties that must not be given as secrets, because unique keys or checks need them unencrypted.
+    pub(crate) non_secret_properties: &'static [&'static str],
+    /// The properties that name an object. They must not contain invisible characters.
+    pub(crate) name_properties: &'static [&'static str],
+    /// The members of the system part that hold the ids of objects which are deleted with this one.
+    pub(crate) owned_members: &'static [&'static str],
+    /// The wire code of an object that is not there.
+    pub(crate) not_found_code: ErrorCode,
+    /// Describes the version records, for a type that keeps one for each change.
+    pub(crate) versions: Option<&'static Versions>,
+    /// Whether its list begins with the newest object.
+    pub(crate) newest_first: bool,
+    /// Whether the type's objects belong to a project or are global.
+    pub(crate) scope: Scope,
+}
+
+impl Definition {
+    /// The defaults for a type with this route. Every type states its own names, `doc` and `properties`.
+    pub(crate) fn usual(route: &'static RestRoute) -> Self {
+        Self {
+            title: "",
+            noun: "",
+            id_prefix: "",
+            doc: "",
+            properties: Vec::new(),
+            // For most types the rule never applies: nothing of them is fixed, or no template declares them.
+            on_immutable: ImmutableRule::Replace,
+            srn_type: "",
+            dependents: &[],
+            route,
+            extra_fields: &[],
+            srn_parent: None,
+            non_secret_properties: &[],
+            name_properties: &["name"],
+            owned_members: &[],
+            not_found_code: ErrorCode::ResourceNotFound,
+            versions: None,
+            newest_first: false,
+            scope: Scope::Project,
+        }
+    }
 }
 
 /// Objects that refer to one that is to be deleted.
@@ -130,27 +177,6 @@ pub(crate) trait PlatformType: Send + Sync + 'static {
     /// Describes the type: its names, properties, routes, and the objects that depend on it.
     fn define(&self) -> Definition;
 
-    /// Whether the type's objects belong to a project or are global.
-    fn scope(&self) -> Scope {
-        Scope::Project
-    }
-
-    /// The property that holds the parent's id, for a type that access policies address by its parent's resource
-    /// name (SRN).
-    fn srn_parent(&self) -> Option<&'static str> {
-        None
-    }
-
-    /// The wire code of an object that is not there.
-    fn not_found_code(&self) -> ErrorCode {
-        ErrorCode::ResourceNotFound
-    }
-
-    /// Describes the version records, for a type that keeps one for each change.
-    fn describe_versions(&self) -> Option<&'static Versions> {
-        None
-    }
-
     /// Returns the test for the objects that get a generated signing secret; `None` if the type has no such secrets.
     fn needs_signing_secret(&self) -> Option<fn(&Json) -> bool> {
         None
@@ -229,16 +255,6 @@ pub(crate) trait PlatformType: Send + Sync + 'static {
         Vec::new()
     }
 
-    /// The properties that name an object. They must not contain invisible characters.
-    fn list_name_properties(&self) -> &'static [&'static str] {
-        &["name"]
-    }
-
-    /// The properties that must not be given as secrets, because unique keys or checks need them unencrypted.
-    fn list_non_secret_properties(&self) -> &'static [&'static str] {
-        &[]
-    }
-
     /// Whether a property with this value limits what the object may do or keep, so that clearing it lifts a limit.
     fn imposes_limit(&self, property: &str, value: &Json) -> bool {
         let _ = (property, value);
@@ -266,11 +282,6 @@ pub(crate) trait PlatformType: Send + Sync + 'static {
     fn system_links(&self, system: &serde_json::Map<String, Json>) -> Vec<Link> {
         let _ = system;
         Vec::new()
-    }
-
-    /// The members of the system part that hold the ids of objects which are deleted with this one.
-    fn list_owned_members(&self) -> &'static [&'static str] {
-        &[]
     }
 
     /// Finds the existing object that a `POST` with these properties returns, in place of creating one.
@@ -357,21 +368,10 @@ pub(crate) trait PlatformType: Send + Sync + 'static {
         Err(Refusal::new(ErrorCode::ValidationFailed, format!("Unknown query parameter(s): {name}")))
     }
 
-    /// Whether its list begins with the newest object.
-    fn newest_first(&self) -> bool {
-        false
-    }
-
     /// Adds the fields of a REST response that are computed from the properties, whose secrets are masked. Each must
     /// be listed in `list_extra_fields` too.
     fn add_derived_fields(&self, properties: &Json, members: &mut serde_json::Map<String, Json>) {
         let _ = (properties, members);
-    }
-
-    /// The fields that REST shows beyond id, project, times and declared properties, with the JSON Schema of
-    /// each.
-    fn list_extra_fields(&self) -> &'static [Extra] {
-        &[]
     }
 }
 
@@ -452,13 +452,13 @@ impl TypeEntry {
         let schema = Arc::new(of(properties.clone()));
         // The stored schema also has the properties that only the REST API can set.
         properties.extend(kind.rest_properties().into_iter().map(|(name, property)| (name.into(), property)));
-        if kind.describe_versions().is_some() {
+        if definition.versions.is_some() {
             let doc = "A label for the version that this write creates.";
             properties.insert(LABEL.into(), PropertySchema::new(Kind::String, doc).nullable());
         }
         let stored = Arc::new(of(properties));
         let capabilities = capabilities(kind, &definition);
-        let versions = kind.describe_versions().map(Versions::dependents);
+        let versions = definition.versions.map(Versions::dependents);
         Self { kind, definition, schema, stored, capabilities, versions }
     }
 
@@ -475,11 +475,11 @@ impl TypeEntry {
     }
 
     pub(crate) fn srn_parent(&self) -> Option<&'static str> {
-        self.kind.srn_parent()
+        self.definition.srn_parent
     }
 
     pub(crate) fn is_global(&self) -> bool {
-        self.kind.scope() == Scope::Global
+        self.definition.scope == Scope::Global
     }
 
     /// The project of an object that is created in `project`: that one, or `None` for a global type.
@@ -499,7 +499,7 @@ impl TypeEntry {
 
     /// The refusal for an id that does not exist or that the caller may not see. Both get the same message.
     pub(crate) fn not_found(&self, id: &str) -> Refusal {
-        Refusal::new(self.kind.not_found_code(), format!("{} not found: {id}", self.definition.noun))
+        Refusal::new(self.definition.not_found_code, format!("{} not found: {id}", self.definition.noun))
     }
 
     /// The schema of what an object holds, which is what the routes take and show.
@@ -590,7 +590,7 @@ fn capabilities(kind: &dyn PlatformType, definition: &Definition) -> TypeCapabil
         create: action(create),
         update: route.update.map(action),
         delete: action(delete),
-        admin_only: kind.scope() == Scope::Global,
+        admin_only: definition.scope == Scope::Global,
     });
     let blocks = definition.dependents.iter().any(|found| matches!(found.rule, DependentRule::Block { .. }));
     TypeCapabilities {

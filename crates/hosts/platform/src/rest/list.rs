@@ -74,7 +74,7 @@ impl Platform {
                 limit,
                 offset: query.offset,
             };
-            if !entry.kind().newest_first() {
+            if !entry.definition().newest_first {
                 return self.page_of(entry, of_store, &tests, may_see).await;
             }
             // The store pages from the oldest, so the total is read first, and the window is counted from the end.

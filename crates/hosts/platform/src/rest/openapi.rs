@@ -135,10 +135,10 @@ fn representation(entry: &TypeEntry) -> Json {
             members.insert(name.to_string(), one_of(forms, property));
         }
     }
-    if entry.kind().describe_versions().is_some() {
+    if entry.definition().versions.is_some() {
         members.insert(VERSION.to_owned(), json!({ "type": "integer" }));
     }
-    for extra in entry.kind().list_extra_fields() {
+    for extra in entry.definition().extra_fields {
         let kind = if extra.nullable { json!([extra.kind, "null"]) } else { json!(extra.kind) };
         members.insert(extra.name.to_owned(), json!({ "type": kind }));
     }

@@ -6,7 +6,7 @@ use crate::findings::Findings;
 use crate::node::Node;
 use crate::route::{RestRoute, UpdateMode};
 use crate::tags;
-use formwork_core_model::{ErrorCode, ImmutableRule, Json, Kind, Path, ProjectId, PropertySchema};
+use formwork_core_model::{ErrorCode, Json, Kind, Path, ProjectId, PropertySchema};
 use formwork_store_core::{DomainError, DomainTx, StoredObject, UniqueKey};
 
 pub(crate) struct Actor;
@@ -62,11 +62,11 @@ impl PlatformType for Actor {
                     text("The chat that speaks for it; excludes `agent_id`.").nullable().refers_to("chat"),
                 ),
             ],
-            // Nothing of it is fixed, so the rule never applies.
-            on_immutable: ImmutableRule::Replace,
             srn_type: "actor",
             dependents: &DEPENDENTS,
-            route: &ROUTE,
+            // The external id is a unique key, so it cannot be secret.
+            non_secret_properties: &["external_id"],
+            ..Definition::usual(&ROUTE)
         }
     }
 
@@ -95,11 +95,6 @@ impl PlatformType for Actor {
             );
         }
         tags::check(properties, findings);
-    }
-
-    /// The external id is a unique key, so it cannot be secret.
-    fn list_non_secret_properties(&self) -> &'static [&'static str] {
-        &["external_id"]
     }
 
     /// Makes the external id, if there is one, unique in the project.

@@ -4,7 +4,7 @@ use crate::definition::{Definition, DependentRule, Dependents, PlatformType};
 use crate::findings::Findings;
 use crate::node::Node;
 use crate::route::{RestRoute, UpdateMode};
-use formwork_core_model::{ErrorCode, ImmutableRule, Kind, Path, PropertySchema};
+use formwork_core_model::{ErrorCode, Kind, Path, PropertySchema};
 
 pub(crate) struct AiProvider;
 
@@ -87,11 +87,9 @@ impl PlatformType for AiProvider {
                 ),
                 ("config", PropertySchema::new(Kind::Object, "Further settings for the vendor.").nullable()),
             ],
-            // Nothing of it is fixed, so the rule never applies.
-            on_immutable: ImmutableRule::Replace,
             srn_type: "aiProvider",
             dependents: &DEPENDENTS,
-            route: &ROUTE,
+            ..Definition::usual(&ROUTE)
         }
     }
 

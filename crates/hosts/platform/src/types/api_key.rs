@@ -8,8 +8,7 @@ use crate::node::Node;
 use crate::route::{RestRoute, UpdateMode};
 use crate::view::iso;
 use formwork_core_model::{
-    ActorId, Digest, ErrorCode, ImmutableRule, InstanceKey, Json, Kind, Path, ProjectId, PropertySchema,
-    Timestamp,
+    ActorId, Digest, ErrorCode, InstanceKey, Json, Kind, Path, ProjectId, PropertySchema, Timestamp,
 };
 use formwork_secret::{Secret, hex, random_bytes};
 use formwork_store_core::{
@@ -92,11 +91,13 @@ impl PlatformType for ApiKey {
                     .default(json!([])),
                 ),
             ],
-            // Nothing that a template declares is fixed, so the rule never applies.
-            on_immutable: ImmutableRule::Replace,
             srn_type: "api_key",
-            dependents: &[],
-            route: &ROUTE,
+            // The read-only fields that REST responses add to the properties.
+            extra_fields: &EXTRAS,
+            // The policy ids cannot be secret.
+            // Authorisation reads them without decrypting.
+            non_secret_properties: &["policy_ids"],
+            ..Definition::usual(&ROUTE)
         }
     }
 
@@ -134,12 +135,6 @@ impl PlatformType for ApiKey {
         let message = "No response or output shows the key of a declared `api_key`, so nothing can use it. Create a \
                        key with `create-api-key`";
         findings.warning(ErrorCode::InvalidValue, Path::root(), message);
-    }
-
-    /// The policy ids cannot be secret.
-    fn list_non_secret_properties(&self) -> &'static [&'static str] {
-        // Authorisation reads them without decrypting.
-        &["policy_ids"]
     }
 
     /// On create, generates the key and stores its owner, expiry, prefix and digest. The owner is the service
@@ -191,11 +186,6 @@ impl PlatformType for ApiKey {
     /// The key itself is returned only in the response that creates it.
     fn list_revealed_fields(&self) -> &'static [&'static str] {
         &[KEY]
-    }
-
-    /// The read-only fields that REST responses add to the properties.
-    fn list_extra_fields(&self) -> &'static [Extra] {
-        &EXTRAS
     }
 }
 

@@ -4,7 +4,7 @@ use crate::automation::runs::RUN_OF_APPROVAL;
 use crate::definition::{Definition, PlatformType, WriteContext};
 use crate::marks::{PAUSED, marks};
 use crate::route::RestRoute;
-use formwork_core_model::{ImmutableRule, Json, Kind, PropertySchema};
+use formwork_core_model::{Json, Kind, PropertySchema};
 use formwork_store_core::{DomainError, DomainTx, Link};
 use serde_json::Map;
 
@@ -72,11 +72,8 @@ impl PlatformType for Approval {
                 ),
                 ("follow_up_generation_id", text("The generation that the decision started.").nullable()),
             ],
-            // No route updates an approval, so the rule never applies.
-            on_immutable: ImmutableRule::Replace,
             srn_type: "approval",
-            dependents: &[],
-            route: &ROUTE,
+            ..Definition::usual(&ROUTE)
         }
     }
 

@@ -47,7 +47,7 @@ impl PlatformType for Chat {
             on_immutable: ImmutableRule::Replace,
             srn_type: "chat",
             dependents: &DEPENDENTS,
-            route: &ROUTE,
+            ..Definition::usual(&ROUTE)
         }
     }
 

@@ -85,7 +85,7 @@ impl PlatformType for Conversation {
             on_immutable: ImmutableRule::Replace,
             srn_type: "conversation",
             dependents: &DEPENDENTS,
-            route: &ROUTE,
+            ..Definition::usual(&ROUTE)
         }
     }
 

@@ -2,7 +2,7 @@
 
 use crate::definition::{Definition, DependentRule, Dependents, PlatformType};
 use crate::route::{RestRoute, UpdateMode};
-use formwork_core_model::{ImmutableRule, Json, Kind, PropertySchema};
+use formwork_core_model::{Json, Kind, PropertySchema};
 use formwork_store_core::UniqueKey;
 
 pub(crate) struct Dataset;
@@ -39,17 +39,12 @@ impl PlatformType for Dataset {
                 ("name", PropertySchema::new(Kind::String, "Its name, which must be unique.").required()),
                 ("description", PropertySchema::new(Kind::String, "Its purpose.").nullable()),
             ],
-            // Nothing of it is fixed, so the rule never applies.
-            on_immutable: ImmutableRule::Replace,
             srn_type: "dataset",
             dependents: &DEPENDENTS,
-            route: &ROUTE,
+            // The name is a unique key, so it cannot be secret.
+            non_secret_properties: &["name"],
+            ..Definition::usual(&ROUTE)
         }
-    }
-
-    /// The name is a unique key, so it cannot be secret.
-    fn list_non_secret_properties(&self) -> &'static [&'static str] {
-        &["name"]
     }
 
     /// Makes the name unique in the project.

@@ -66,14 +66,12 @@ impl PlatformType for DatasetItem {
                     .into(),
             },
             srn_type: "dataset",
-            dependents: &[],
-            route: &ROUTE,
+            // The read-only fields that REST responses add to the properties.
+            extra_fields: &EXTRAS,
+            // Access policies address an item by the resource name (SRN) of its dataset.
+            srn_parent: Some("dataset_id"),
+            ..Definition::usual(&ROUTE)
         }
-    }
-
-    /// Access policies address an item by the resource name (SRN) of its dataset.
-    fn srn_parent(&self) -> Option<&'static str> {
-        Some("dataset_id")
     }
 
     /// Checks each message of `input`.
@@ -82,11 +80,6 @@ impl PlatformType for DatasetItem {
         for (index, message) in messages.into_iter().enumerate() {
             check_message(message, &Path::of(["input"]).index(index), findings);
         }
-    }
-
-    /// The read-only fields that REST responses add to the properties.
-    fn list_extra_fields(&self) -> &'static [Extra] {
-        &EXTRAS
     }
 }
 

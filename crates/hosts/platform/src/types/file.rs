@@ -68,7 +68,13 @@ impl PlatformType for File {
             on_immutable: ImmutableRule::ReplaceDeleteFirst,
             srn_type: "file",
             dependents: &DEPENDENTS,
-            route: &ROUTE,
+            // The read-only fields that REST responses add to the properties.
+            extra_fields: &EXTRAS,
+            // Directory and name form a unique key, so they cannot be secret.
+            non_secret_properties: &["prefix", "filename"],
+            // These name the object, so they must not contain invisible characters.
+            name_properties: &["prefix", "filename"],
+            ..Definition::usual(&ROUTE)
         }
     }
 
@@ -103,16 +109,6 @@ impl PlatformType for File {
         tags::check(properties, findings);
     }
 
-    /// These name the object, so they must not contain invisible characters.
-    fn list_name_properties(&self) -> &'static [&'static str] {
-        &["prefix", "filename"]
-    }
-
-    /// Directory and name form a unique key, so they cannot be secret.
-    fn list_non_secret_properties(&self) -> &'static [&'static str] {
-        &["prefix", "filename"]
-    }
-
     /// Makes the path unique in the project.
     fn build_unique_keys(&self, properties: &Json) -> Vec<UniqueKey> {
         path_of(properties).map(path_key).into_iter().collect()
@@ -139,11 +135,6 @@ impl PlatformType for File {
     /// Deletes the file's bytes.
     fn clean_up_after_delete(&self, tx: &mut dyn DomainTx, object: &StoredObject) -> Result<(), DomainError> {
         delete_bytes(tx, object)
-    }
-
-    /// The read-only fields that REST responses add to the properties.
-    fn list_extra_fields(&self) -> &'static [Extra] {
-        &EXTRAS
     }
 }
 

@@ -5,7 +5,7 @@ use crate::definition::{Act, Definition, Extra, PlatformType, WriteContext};
 use crate::document::Document;
 use crate::findings::Refusal;
 use crate::marks::{PURGED, RUNNING, marks};
-use formwork_core_model::{ErrorCode, ImmutableRule, Json, Kind, ProjectId, PropertySchema};
+use formwork_core_model::{ErrorCode, Json, Kind, ProjectId, PropertySchema};
 use formwork_store_core::{DomainError, DomainTx, Link};
 use serde_json::{Map, json};
 
@@ -84,11 +84,10 @@ impl PlatformType for Generation {
                 ("error", object("Why it failed.")),
                 ("metadata", object("Anything else about it.")),
             ],
-            // The routes refuse a change of what is fixed.
-            on_immutable: ImmutableRule::Replace,
             srn_type: "generation",
-            dependents: &[],
-            route: &reported::GENERATION,
+            // The read-only fields that REST responses add to the properties.
+            extra_fields: &EXTRAS,
+            ..Definition::usual(&reported::GENERATION)
         }
     }
 
@@ -126,11 +125,6 @@ impl PlatformType for Generation {
             .chain(marks(system, RUNNING))
             .chain(marks(system, crate::marks::PAUSED))
             .collect()
-    }
-
-    /// The read-only fields that REST responses add to the properties.
-    fn list_extra_fields(&self) -> &'static [Extra] {
-        &EXTRAS
     }
 }
 

@@ -1,13 +1,13 @@
 //! `guardrail`: rates the risk of an action, and sets how it is then decided.
 
-use crate::definition::{Definition, Dependents, Extra, PlatformType, Versions};
+use crate::definition::{Definition, Dependents, Extra, PlatformType};
 use crate::findings::{Findings, Refusal};
 use crate::json_logic;
 use crate::node::Node;
 use crate::project;
 use crate::route::{RestRoute, UpdateMode};
 use crate::types::version;
-use formwork_core_model::{ErrorCode, ImmutableRule, Json, Kind, Path, PropertySchema};
+use formwork_core_model::{ErrorCode, Json, Kind, Path, PropertySchema};
 use serde_json::{Map, json};
 
 pub(crate) struct Guardrail;
@@ -111,11 +111,13 @@ impl PlatformType for Guardrail {
                         .one_of(&["merge", "replace"]),
                 ),
             ],
-            // Nothing of it is fixed, so the rule never applies.
-            on_immutable: ImmutableRule::Replace,
             srn_type: "guardrail",
             dependents: &DEPENDENTS,
-            route: &ROUTE,
+            // The read-only fields that REST responses add to the properties.
+            extra_fields: &EXTRAS,
+            // Each change to a guardrail's decision is recorded as a version.
+            versions: Some(&version::GUARDRAIL),
+            ..Definition::usual(&ROUTE)
         }
     }
 
@@ -175,22 +177,12 @@ impl PlatformType for Guardrail {
         super::check_least(properties, "expires_in", 1, &Path::root(), findings);
     }
 
-    /// Each change to a guardrail's decision is recorded as a version.
-    fn describe_versions(&self) -> Option<&'static Versions> {
-        Some(&version::GUARDRAIL)
-    }
-
     /// Adds `document` to a response: those of the `IN_DOCUMENT` properties that are set.
     fn add_derived_fields(&self, properties: &Json, members: &mut Map<String, Json>) {
         let stated = |name: &&&str| properties.get(**name).is_some_and(|value| !value.is_null());
         let document =
             IN_DOCUMENT.iter().filter(stated).map(|name| ((*name).to_owned(), properties[name].clone()));
         members.insert(DOCUMENT.to_owned(), Json::Object(document.collect()));
-    }
-
-    /// The read-only fields that REST responses add to the properties.
-    fn list_extra_fields(&self) -> &'static [Extra] {
-        &EXTRAS
     }
 }
 

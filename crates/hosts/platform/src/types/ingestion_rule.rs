@@ -5,7 +5,7 @@ use crate::definition::{Definition, PlatformType};
 use crate::findings::{Findings, Refusal};
 use crate::node::Node;
 use crate::route::{RestRoute, UpdateMode};
-use formwork_core_model::{ErrorCode, ImmutableRule, Json, Kind, Path, ProjectId, PropertySchema};
+use formwork_core_model::{ErrorCode, Json, Kind, Path, ProjectId, PropertySchema};
 use formwork_store_core::{DomainError, DomainTx, UniqueKey};
 
 pub(crate) struct IngestionRule;
@@ -69,11 +69,10 @@ impl PlatformType for IngestionRule {
                 ("chunk_overlap", number("Characters that a chunk shares with the one before.")),
                 ("metadata", object("Anything else about it.")),
             ],
-            // Nothing of it is fixed, so the rule never applies.
-            on_immutable: ImmutableRule::Replace,
             srn_type: "ingestionRule",
-            dependents: &[],
-            route: &ROUTE,
+            // The glob is a unique key, so it cannot be secret.
+            non_secret_properties: &[GLOB],
+            ..Definition::usual(&ROUTE)
         }
     }
 
@@ -105,11 +104,6 @@ impl PlatformType for IngestionRule {
             report(ErrorCode::InvalidValue, &message);
         }
         document::check_chunks(properties, findings);
-    }
-
-    /// The glob is a unique key, so it cannot be secret.
-    fn list_non_secret_properties(&self) -> &'static [&'static str] {
-        &[GLOB]
     }
 
     /// Makes the glob unique in the project.

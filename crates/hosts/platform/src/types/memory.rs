@@ -5,7 +5,7 @@ use crate::definition::{Definition, DependentRule, Dependents, Filter, PlatformT
 use crate::findings::{Findings, Refusal};
 use crate::node::Node;
 use crate::route::{RestRoute, UpdateMode};
-use formwork_core_model::{ImmutableRule, Json, Kind, Path, PropertySchema};
+use formwork_core_model::{Json, Kind, Path, PropertySchema};
 use formwork_rules::Wildcards;
 
 pub(crate) struct Memory;
@@ -41,11 +41,9 @@ impl PlatformType for Memory {
                 ("description", PropertySchema::new(Kind::String, "Its purpose.").nullable()),
                 ("tags", PropertySchema::new(Kind::Array, "Tags.").nullable().shaped(super::texts())),
             ],
-            // Nothing of it is fixed, so the rule never applies.
-            on_immutable: ImmutableRule::Replace,
             srn_type: "memory",
             dependents: &DEPENDENTS,
-            route: &ROUTE,
+            ..Definition::usual(&ROUTE)
         }
     }
 

@@ -64,23 +64,17 @@ impl PlatformType for MemoryEntry {
             on_immutable: ImmutableRule::Replace,
             srn_type: "memory",
             dependents: &[super::document::VECTORS],
-            route: &ROUTE,
+            // The read-only fields that REST responses add to the properties.
+            extra_fields: &EXTRAS,
+            // Access policies address an entry by the resource name (SRN) of its memory.
+            srn_parent: Some("memory_id"),
+            ..Definition::usual(&ROUTE)
         }
-    }
-
-    /// Access policies address an entry by the resource name (SRN) of its memory.
-    fn srn_parent(&self) -> Option<&'static str> {
-        Some("memory_id")
     }
 
     /// Checks that the tags are strings.
     fn check(&self, properties: Node<'_>, findings: &mut Findings) {
         check_texts(properties.member("tags"), &Path::of(["tags"]), findings);
-    }
-
-    /// The read-only fields that REST responses add to the properties.
-    fn list_extra_fields(&self) -> &'static [Extra] {
-        &EXTRAS
     }
 
     /// Parses the list's `include_invalidated` filter.

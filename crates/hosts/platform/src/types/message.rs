@@ -10,7 +10,7 @@ use crate::node::Node;
 use crate::rewrite::rewrite;
 use crate::route::{RestParent, RestRoute};
 use crate::view::iso;
-use formwork_core_model::{ErrorCode, ImmutableRule, Json, Kind, Path, ProjectId, PropertySchema, Timestamp};
+use formwork_core_model::{ErrorCode, Json, Kind, Path, ProjectId, PropertySchema, Timestamp};
 use formwork_secret::Secret;
 use formwork_store_core::{DomainError, DomainTx, Link, ListQuery, NewObject, StoredObject, UniqueKey};
 use serde_json::{Map, json};
@@ -83,17 +83,13 @@ impl PlatformType for Message {
                         .nullable(),
                 ),
             ],
-            // A message is never changed, so the rule never applies.
-            on_immutable: ImmutableRule::Replace,
             srn_type: "session",
-            dependents: &[],
-            route: &ROUTE,
+            // The read-only fields that REST responses add to the properties.
+            extra_fields: &EXTRAS,
+            // Access policies address a message by the resource name (SRN) of its session.
+            srn_parent: Some("session_id"),
+            ..Definition::usual(&ROUTE)
         }
-    }
-
-    /// Access policies address a message by the resource name (SRN) of its session.
-    fn srn_parent(&self) -> Option<&'static str> {
-        Some("session_id")
     }
 
     /// Requires exactly one of `message` and `document_id`, and checks the tool context.
@@ -163,11 +159,6 @@ impl PlatformType for Message {
             session.system.insert(LAST_ACTIVITY.to_owned(), json!(iso(now)));
         })
         .map(drop)
-    }
-
-    /// The read-only fields that REST responses add to the properties.
-    fn list_extra_fields(&self) -> &'static [Extra] {
-        &EXTRAS
     }
 
     /// Adds `content` to a response, as an alias of `message`.

@@ -7,7 +7,7 @@ use crate::node::Node;
 use crate::project;
 use crate::references::{self, Reference};
 use crate::route::{RestRoute, UpdateMode};
-use formwork_core_model::{ErrorCode, ImmutableRule, Json, Kind, Path, PropertySchema};
+use formwork_core_model::{ErrorCode, Json, Kind, Path, PropertySchema};
 use formwork_store_core::UniqueKey;
 use serde_json::json;
 
@@ -73,11 +73,11 @@ impl PlatformType for ModelRoute {
                 ("failure_threshold", number("After how many failures a target is left out.", 3)),
                 ("cooldown_seconds", number("For how long it is left out.", 60)),
             ],
-            // Nothing of it is fixed, so the rule never applies.
-            on_immutable: ImmutableRule::Replace,
             srn_type: "model_route",
             dependents: &DEPENDENTS,
-            route: &ROUTE,
+            // The name is a unique key, so it cannot be secret.
+            non_secret_properties: &["name"],
+            ..Definition::usual(&ROUTE)
         }
     }
 
@@ -87,11 +87,6 @@ impl PlatformType for ModelRoute {
         check_retry_on(properties.member("retry_on"), findings);
         check_least(properties, "failure_threshold", 1, &Path::root(), findings);
         check_least(properties, "cooldown_seconds", 1, &Path::root(), findings);
-    }
-
-    /// The name is a unique key, so it cannot be secret.
-    fn list_non_secret_properties(&self) -> &'static [&'static str] {
-        &["name"]
     }
 
     /// Collects the ids of the targets' providers.

@@ -5,7 +5,7 @@ use crate::findings::Findings;
 use crate::node::Node;
 use crate::policy_document;
 use crate::route::{RestRoute, UpdateMode};
-use formwork_core_model::{ErrorCode, ImmutableRule, Kind, Path, PropertySchema};
+use formwork_core_model::{ErrorCode, Kind, Path, PropertySchema};
 use serde_json::json;
 
 pub(crate) struct Policy;
@@ -52,17 +52,15 @@ impl PlatformType for Policy {
                         })),
                 ),
             ],
-            // Nothing of it is fixed, so the rule never applies.
-            on_immutable: ImmutableRule::Replace,
             srn_type: "policy",
             dependents: &DEPENDENTS,
-            route: &ROUTE,
+    // The document cannot be secret.
+        // Authorisation reads it without decrypting.
+non_secret_properties: &["document"],
+    // A policy belongs to no project.
+scope: Scope::Global,
+..Definition::usual(&ROUTE)
         }
-    }
-
-    /// A policy belongs to no project.
-    fn scope(&self) -> Scope {
-        Scope::Global
     }
 
     /// Checks the statements of the document.
@@ -72,11 +70,5 @@ impl PlatformType for Policy {
         };
         let at = Path::of(["document"]);
         policy_document::check(document, &at, "Policy document is invalid: ", findings);
-    }
-
-    /// The document cannot be secret.
-    fn list_non_secret_properties(&self) -> &'static [&'static str] {
-        // Authorisation reads it without decrypting.
-        &["document"]
     }
 }

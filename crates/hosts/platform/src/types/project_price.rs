@@ -66,8 +66,9 @@ impl PlatformType for ProjectPrice {
             // were recorded at.
             on_immutable: ImmutableRule::Replace,
             srn_type: "*",
-            dependents: &[],
-            route: &ROUTE,
+            // The parts of the unique key cannot be secret.
+            non_secret_properties: &KEY,
+            ..Definition::usual(&ROUTE)
         }
     }
 
@@ -94,11 +95,6 @@ impl PlatformType for ProjectPrice {
         if let Some(moment) = moment {
             properties.insert(EFFECTIVE_FROM.to_owned(), json!(iso(moment)));
         }
-    }
-
-    /// The parts of the unique key cannot be secret.
-    fn list_non_secret_properties(&self) -> &'static [&'static str] {
-        &KEY
     }
 
     /// Allows one price for each provider, model, component and start time.

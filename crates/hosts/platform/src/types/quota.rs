@@ -76,8 +76,11 @@ impl PlatformType for Quota {
                     .into(),
             },
             srn_type: "quota",
-            dependents: &[],
-            route: &ROUTE,
+    // The read-only fields that REST responses add to the properties.
+extra_fields: &EXTRAS,
+    // The parts of the unique key, and the limit, cannot be secret.
+non_secret_properties: &["scope", "scope_ref", "metric", "window", "limit"],
+..Definition::usual(&ROUTE)
         }
     }
 
@@ -97,11 +100,6 @@ impl PlatformType for Quota {
         if properties.get("metric").and_then(Json::as_str) == Some(COST) {
             properties.entry("on_unpriced").or_insert_with(|| json!("block"));
         }
-    }
-
-    /// The parts of the unique key, and the limit, cannot be secret.
-    fn list_non_secret_properties(&self) -> &'static [&'static str] {
-        &["scope", "scope_ref", "metric", "window", "limit"]
     }
 
     /// Collects `scope_ref`, as an id of the type that `scope` names.
@@ -141,11 +139,6 @@ impl PlatformType for Quota {
             "A quota on {metric} for scope \"{scope}\"{of} and window \"{window}\" already exists in this project."
         );
         Some(Refusal::new(ErrorCode::QuotaConflict, message))
-    }
-
-    /// The read-only fields that REST responses add to the properties.
-    fn list_extra_fields(&self) -> &'static [Extra] {
-        &EXTRAS
     }
 }
 

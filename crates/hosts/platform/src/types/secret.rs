@@ -2,7 +2,7 @@
 
 use crate::definition::{Definition, DependentRule, Dependents, Extra, PlatformType};
 use crate::route::{DeleteStatus, RestRoute, UpdateMode};
-use formwork_core_model::{ErrorCode, ImmutableRule, Json, Kind, PropertySchema};
+use formwork_core_model::{ErrorCode, Json, Kind, PropertySchema};
 
 pub(crate) struct Secret;
 
@@ -47,16 +47,11 @@ impl PlatformType for Secret {
                 ("name", PropertySchema::new(Kind::String, "Its name, which need not be unique.").required()),
                 ("value", PropertySchema::new(Kind::String, "The value itself.").required().write_only()),
             ],
-            // Nothing of it is fixed, so the rule never applies.
-            on_immutable: ImmutableRule::Replace,
             srn_type: "secret",
             dependents: &DEPENDENTS,
-            route: &ROUTE,
+            // The read-only fields that REST responses add to the properties.
+            extra_fields: &EXTRAS,
+            ..Definition::usual(&ROUTE)
         }
-    }
-
-    /// The read-only fields that REST responses add to the properties.
-    fn list_extra_fields(&self) -> &'static [Extra] {
-        &EXTRAS
     }
 }

@@ -3,7 +3,7 @@
 use super::reported::{self, purge};
 use crate::definition::{Act, Definition, Extra, PlatformType, WriteContext};
 use crate::marks::PURGED;
-use formwork_core_model::{ImmutableRule, Json, Kind, ProjectId, PropertySchema};
+use formwork_core_model::{Json, Kind, ProjectId, PropertySchema};
 use formwork_store_core::{DomainError, DomainTx, Link};
 use serde_json::Map;
 
@@ -38,11 +38,10 @@ impl PlatformType for Trace {
                 ("error", PropertySchema::new(Kind::Object, "Why its generation failed.").nullable()),
                 ("metadata", PropertySchema::new(Kind::Object, "Anything else about it.").nullable()),
             ],
-            // A trace is never changed, so the rule never applies.
-            on_immutable: ImmutableRule::Replace,
             srn_type: "trace",
-            dependents: &[],
-            route: &reported::TRACE,
+            // The read-only fields that REST responses add to the properties.
+            extra_fields: &EXTRAS,
+            ..Definition::usual(&reported::TRACE)
         }
     }
 
@@ -84,10 +83,5 @@ impl PlatformType for Trace {
             members
                 .insert("step_count".to_owned(), properties["steps"].as_array().map_or(0, Vec::len).into());
         }
-    }
-
-    /// The read-only fields that REST responses add to the properties.
-    fn list_extra_fields(&self) -> &'static [Extra] {
-        &EXTRAS
     }
 }

@@ -69,7 +69,11 @@ impl PlatformType for Trigger {
             on_immutable: ImmutableRule::ReplaceDeleteFirst,
             srn_type: "trigger",
             dependents: &DEPENDENTS,
-            route: &ROUTE,
+            // The read-only fields that REST responses add to the properties.
+            extra_fields: &EXTRAS,
+            // These cannot be given as secret values, so they are never stored encrypted.
+            non_secret_properties: &["name", "type", "target_type", "target_id", "cron"],
+            ..Definition::usual(&ROUTE)
         }
     }
 
@@ -128,11 +132,6 @@ impl PlatformType for Trigger {
     /// The API error code for a change of `type`, the only immutable property.
     fn immutable_code(&self, _property: &str) -> ErrorCode {
         ErrorCode::TriggerTypeImmutable
-    }
-
-    /// These cannot be given as secret values, so they are never stored encrypted.
-    fn list_non_secret_properties(&self) -> &'static [&'static str] {
-        &["name", "type", "target_type", "target_id", "cron"]
     }
 
     /// Collects `target_id`, as an id of the type that `target_type` names.
@@ -198,11 +197,6 @@ impl PlatformType for Trigger {
     /// Removes the deleted trigger's schedule from the work queue.
     fn clean_up_after_delete(&self, tx: &mut dyn DomainTx, object: &StoredObject) -> Result<(), DomainError> {
         queue::remove(tx, &object.id)
-    }
-
-    /// The read-only fields that REST responses add to the properties.
-    fn list_extra_fields(&self) -> &'static [Extra] {
-        &EXTRAS
     }
 }
 

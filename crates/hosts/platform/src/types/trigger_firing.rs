@@ -8,7 +8,7 @@ use crate::definition::{Act, Definition, Extra, PlatformType};
 use crate::marks::{copy_link, copy_links};
 use crate::route::{ActionField, RestRoute};
 use crate::view::representation;
-use formwork_core_model::{ImmutableRule, Json, Kind, PropertySchema};
+use formwork_core_model::{Json, Kind, PropertySchema};
 use formwork_store_core::{DomainError, DomainTx, Link, StoredObject};
 use serde_json::Map;
 
@@ -77,17 +77,13 @@ impl PlatformType for TriggerFiring {
                 ("input", PropertySchema::new(Kind::Object, "The input for its target.").nullable()),
                 ("fired_by", text("Who fired it.").nullable()),
             ],
-            // A firing is never changed, so the rule never applies.
-            on_immutable: ImmutableRule::Replace,
             srn_type: "trigger",
-            dependents: &[],
-            route: &ROUTE,
+            // The read-only fields that REST responses add to the properties.
+            extra_fields: &EXTRAS,
+            // Access policies address a firing by the resource name (SRN) of its trigger.
+            srn_parent: Some("trigger_id"),
+            ..Definition::usual(&ROUTE)
         }
-    }
-
-    /// Access policies address a firing by the resource name (SRN) of its trigger.
-    fn srn_parent(&self) -> Option<&'static str> {
-        Some("trigger_id")
     }
 
     /// Removes the deleted firing from the work queue.
@@ -103,11 +99,6 @@ impl PlatformType for TriggerFiring {
         links.extend(copy_links(system));
         links.extend(answer.and_then(|result| result["result_id"].as_str()).map(copy_link));
         links
-    }
-
-    /// The read-only fields that REST responses add to the properties.
-    fn list_extra_fields(&self) -> &'static [Extra] {
-        &EXTRAS
     }
 }
 

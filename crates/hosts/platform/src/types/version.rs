@@ -9,7 +9,7 @@ use crate::properties::Completeness;
 use crate::route::{RestAction, RestParent, RestRoute};
 use crate::versions::{CREATED_BY, PROPERTIES, entry_of};
 use crate::view::representation;
-use formwork_core_model::{ActorId, ImmutableRule, Json, Kind, PropertySchema};
+use formwork_core_model::{ActorId, Json, Kind, PropertySchema};
 use formwork_secret::Secret;
 use formwork_store_core::{DomainError, DomainTx, StoredObject};
 use serde_json::Map;
@@ -156,22 +156,13 @@ impl PlatformType for Versions {
                 (CREATED_BY, PropertySchema::new(Kind::String, "Who wrote it.")),
                 (PROPERTIES, PropertySchema::new(Kind::Object, "The written content.")),
             ],
-            // No route changes a version.
-            on_immutable: ImmutableRule::Replace,
             srn_type: self.srn_type,
-            dependents: &[],
-            route: self.route,
+            // The read-only fields that responses add. Only an agent's version has `eval_run_id`.
+            extra_fields: if self.name == AGENT.name { &EXTRAS } else { &EXTRAS[..2] },
+            // Access policies address a version by the resource name (SRN) of its object.
+            srn_parent: Some(self.of[0]),
+            ..Definition::usual(self.route)
         }
-    }
-
-    /// Access policies address a version by the resource name (SRN) of its object.
-    fn srn_parent(&self) -> Option<&'static str> {
-        Some(self.of[0])
-    }
-
-    /// The read-only fields that responses add. Only an agent's version has `eval_run_id`.
-    fn list_extra_fields(&self) -> &'static [Extra] {
-        if self.name == AGENT.name { &EXTRAS } else { &EXTRAS[..2] }
     }
 
     /// Adds `config` and `label` to a response, as aliases of `properties` and `version_label`.

@@ -8,7 +8,7 @@ use crate::node::Node;
 use crate::pause;
 use crate::route::{RestAction, RestRoute, UpdateMode};
 use crate::signing;
-use formwork_core_model::{ErrorCode, ImmutableRule, Json, Kind, Path, PropertySchema};
+use formwork_core_model::{ErrorCode, Json, Kind, Path, PropertySchema};
 use formwork_store_core::{DomainError, DomainTx, StoredObject};
 use serde_json::json;
 
@@ -71,11 +71,11 @@ impl PlatformType for Webhook {
                         .nullable(),
                 ),
             ],
-            // Nothing of it is fixed, so the rule never applies.
-            on_immutable: ImmutableRule::Replace,
             srn_type: "webhook",
             dependents: &DEPENDENTS,
-            route: &ROUTE,
+            // The read-only fields that REST responses add to the properties.
+            extra_fields: &EXTRAS,
+            ..Definition::usual(&ROUTE)
         }
     }
 
@@ -117,11 +117,6 @@ impl PlatformType for Webhook {
     /// Removes the deleted webhook's audit feed from the work queue.
     fn clean_up_after_delete(&self, tx: &mut dyn DomainTx, object: &StoredObject) -> Result<(), DomainError> {
         queue::remove(tx, &object.id)
-    }
-
-    /// The read-only fields that REST responses add to the properties.
-    fn list_extra_fields(&self) -> &'static [Extra] {
-        &EXTRAS
     }
 
     /// Checks the URL and the event patterns.

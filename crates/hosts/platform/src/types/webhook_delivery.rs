@@ -7,7 +7,7 @@ use crate::findings::Refusal;
 use crate::marks::copy_links;
 use crate::route::{RestAction, RestRoute};
 use crate::view::representation;
-use formwork_core_model::{ImmutableRule, Json, Kind, PropertySchema};
+use formwork_core_model::{Json, Kind, PropertySchema};
 use formwork_store_core::{DomainError, DomainTx, Link, StoredObject};
 use serde_json::Map;
 
@@ -48,22 +48,15 @@ impl PlatformType for WebhookDelivery {
                 ("event_type", text("The name of the event.")),
                 ("payload", PropertySchema::new(Kind::Object, "The body that is sent.").required()),
             ],
-            // No route changes a delivery.
-            on_immutable: ImmutableRule::Replace,
             srn_type: "webhook",
-            dependents: &[],
-            route: &ROUTE,
+            // The read-only fields that REST responses add to the properties.
+            extra_fields: &EXTRAS,
+            // Access policies address a delivery by the resource name (SRN) of its webhook.
+            srn_parent: Some("webhook_id"),
+            // Lists begin with the latest delivery.
+            newest_first: true,
+            ..Definition::usual(&ROUTE)
         }
-    }
-
-    /// Access policies address a delivery by the resource name (SRN) of its webhook.
-    fn srn_parent(&self) -> Option<&'static str> {
-        Some("webhook_id")
-    }
-
-    /// Lists begin with the latest delivery.
-    fn newest_first(&self) -> bool {
-        true
     }
 
     /// Queues the same payload as a new delivery.
@@ -84,10 +77,5 @@ impl PlatformType for WebhookDelivery {
     /// Parses the list's `status` filter.
     fn parse_filter(&self, name: &str, value: &str) -> Result<Filter, Refusal> {
         queued::filter(name, value)
-    }
-
-    /// The read-only fields that REST responses add to the properties.
-    fn list_extra_fields(&self) -> &'static [Extra] {
-        &EXTRAS
     }
 }

@@ -6,7 +6,7 @@ pub(crate) mod needs;
 
 use super::model_choice;
 use super::{check_known, check_least, check_texts};
-use crate::definition::{Definition, DependentRule, Dependents, Extra, PlatformType, TypeEntry, Versions};
+use crate::definition::{Definition, DependentRule, Dependents, Extra, PlatformType, TypeEntry};
 use crate::findings::{Findings, Refusal};
 use crate::node::Node;
 use crate::policy_document;
@@ -14,7 +14,7 @@ use crate::project::{ProjectSettings, TraceContentMode};
 use crate::references::{self, Reference};
 use crate::route::{RestRoute, UpdateMode};
 use crate::types::version;
-use formwork_core_model::{ErrorCode, ImmutableRule, Json, Kind, Path, ProjectId, PropertySchema};
+use formwork_core_model::{ErrorCode, Json, Kind, Path, ProjectId, PropertySchema};
 use formwork_store_core::{DomainError, DomainTx};
 
 pub(crate) struct Agent {
@@ -86,11 +86,13 @@ impl PlatformType for Agent {
             id_prefix: "agent",
             doc: "A model with instructions, tools and knowledge.",
             properties: properties(),
-            // Nothing of it is fixed, so the rule never applies.
-            on_immutable: ImmutableRule::Replace,
             srn_type: "agent",
             dependents: &DEPENDENTS,
-            route: &ROUTE,
+            // The read-only fields that REST responses add to the properties.
+            extra_fields: &EXTRAS,
+            // Each change to an agent is recorded as a version.
+            versions: Some(&version::AGENT),
+            ..Definition::usual(&ROUTE)
         }
     }
 
@@ -162,16 +164,6 @@ impl PlatformType for Agent {
     /// An agent that sets neither property uses its project's default model route.
     fn model_bindings(&self) -> &'static [&'static str] {
         &["ai_provider_id", "model_route_id"]
-    }
-
-    /// Each change to an agent is recorded as a version.
-    fn describe_versions(&self) -> Option<&'static Versions> {
-        Some(&version::AGENT)
-    }
-
-    /// The read-only fields that REST responses add to the properties.
-    fn list_extra_fields(&self) -> &'static [Extra] {
-        &EXTRAS
     }
 }
 

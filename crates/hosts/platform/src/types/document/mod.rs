@@ -118,7 +118,15 @@ impl PlatformType for Document {
             on_immutable: ImmutableRule::ReplaceDeleteFirst,
             srn_type: "document",
             dependents: &DEPENDENTS,
-            route: &ROUTE,
+            // The read-only fields that REST responses add to the properties.
+            extra_fields: &EXTRAS,
+            // The path, which is a unique key of the backing file, and the settings for chunking cannot be secret.
+            non_secret_properties: &["path", "chunk_strategy", "chunk_size", "chunk_overlap"],
+            // These name the object, so they must not contain invisible characters.
+            name_properties: &["path", "filename", "title"],
+            // The backing file is deleted with the document.
+            owned_members: &[FILE_ID],
+            ..Definition::usual(&ROUTE)
         }
     }
 
@@ -133,24 +141,9 @@ impl PlatformType for Document {
         check_chunks(properties, findings);
     }
 
-    /// These name the object, so they must not contain invisible characters.
-    fn list_name_properties(&self) -> &'static [&'static str] {
-        &["path", "filename", "title"]
-    }
-
-    /// The path, which is a unique key of the backing file, and the settings for chunking cannot be secret.
-    fn list_non_secret_properties(&self) -> &'static [&'static str] {
-        &["path", "chunk_strategy", "chunk_size", "chunk_overlap"]
-    }
-
     /// Indexes the document under its backing file.
     fn system_links(&self, system: &Map<String, Json>) -> Vec<Link> {
         super::queued::links(system, &[FILE_ID])
-    }
-
-    /// The backing file is deleted with the document.
-    fn list_owned_members(&self) -> &'static [&'static str] {
-        &[FILE_ID]
     }
 
     /// Creates or updates the backing file, and rewrites the chunks if the text or its chunking changes.
@@ -179,11 +172,6 @@ impl PlatformType for Document {
             )?;
         }
         Ok(())
-    }
-
-    /// The read-only fields that REST responses add to the properties.
-    fn list_extra_fields(&self) -> &'static [Extra] {
-        &EXTRAS
     }
 
     /// Parses the list's `path_prefix` filter.

@@ -9,7 +9,7 @@ use crate::findings::{Findings, Refusal};
 use crate::node::Node;
 use crate::references::{self, Reference};
 use crate::route::{RestRoute, UpdateMode};
-use formwork_core_model::{ErrorCode, ImmutableRule, Json, Kind, Path, ProjectId, PropertySchema};
+use formwork_core_model::{ErrorCode, Json, Kind, Path, ProjectId, PropertySchema};
 use formwork_store_core::{DomainError, DomainTx, UniqueKey};
 
 pub(crate) use result::EvalResult;
@@ -63,11 +63,11 @@ impl PlatformType for Eval {
                     .nullable(),
                 ),
             ],
-            // Nothing of it is fixed, so the rule never applies.
-            on_immutable: ImmutableRule::Replace,
             srn_type: "eval",
             dependents: &DEPENDENTS,
-            route: &ROUTE,
+            // The name is a unique key, so it cannot be secret.
+            non_secret_properties: &["name"],
+            ..Definition::usual(&ROUTE)
         }
     }
 
@@ -75,11 +75,6 @@ impl PlatformType for Eval {
     fn check(&self, properties: Node<'_>, findings: &mut Findings) {
         scorers::check_share(properties, "pass_threshold", &Path::root(), findings);
         scorers::check(properties, findings);
-    }
-
-    /// The name is a unique key, so it cannot be secret.
-    fn list_non_secret_properties(&self) -> &'static [&'static str] {
-        &["name"]
     }
 
     /// Collects the ids of the tools and providers that scorers use.

@@ -3,7 +3,7 @@
 use crate::definition::{Definition, PlatformType, WriteContext};
 use crate::marks::{COPY_OF, copy_links};
 use crate::route::RestRoute;
-use formwork_core_model::{ImmutableRule, Json, Kind, PropertySchema};
+use formwork_core_model::{Json, Kind, PropertySchema};
 use formwork_store_core::{DomainError, DomainTx, Link};
 use serde_json::Map;
 
@@ -43,11 +43,10 @@ impl PlatformType for EvalResult {
                 ("passed", of(Kind::Boolean, "Whether every scorer passed.").required()),
                 ("error", of(Kind::String, "Why the item could not be scored.").nullable()),
             ],
-            // No route changes a result.
-            on_immutable: ImmutableRule::Replace,
             srn_type: "eval",
-            dependents: &[],
-            route: &ROUTE,
+            // Access policies address a result by the resource name (SRN) of its eval.
+            srn_parent: Some("eval_id"),
+            ..Definition::usual(&ROUTE)
         }
     }
 
@@ -66,10 +65,5 @@ impl PlatformType for EvalResult {
     /// Indexes it under the generation whose content it repeats.
     fn system_links(&self, system: &Map<String, Json>) -> Vec<Link> {
         copy_links(system)
-    }
-
-    /// Access policies address a result by the resource name (SRN) of its eval.
-    fn srn_parent(&self) -> Option<&'static str> {
-        Some("eval_id")
     }
 }

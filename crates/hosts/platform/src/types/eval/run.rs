@@ -9,7 +9,7 @@ use crate::document::{Document, VERSION};
 use crate::findings::Refusal;
 use crate::route::{RelatedList, RestAction, RestParent, RestRoute};
 use crate::versions::find_version;
-use formwork_core_model::{ErrorCode, ImmutableRule, Json, Kind, ProjectId, PropertySchema};
+use formwork_core_model::{ErrorCode, Json, Kind, ProjectId, PropertySchema};
 use formwork_store_core::{DomainError, DomainTx, ListQuery, StoredObject};
 use serde_json::json;
 
@@ -94,17 +94,14 @@ impl PlatformType for EvalRun {
                     optional(Kind::Boolean, "Whether to answer only when the run ends (at most 25 items)."),
                 ),
             ],
-            // No route changes the properties of a run, so the rule never applies.
-            on_immutable: ImmutableRule::Replace,
             srn_type: "eval",
             dependents: &DEPENDENTS,
-            route: &ROUTE,
+            // The read-only fields that REST responses add to the properties.
+            extra_fields: &EXTRAS,
+            // Access policies address a run by the resource name (SRN) of its eval.
+            srn_parent: Some("eval_id"),
+            ..Definition::usual(&ROUTE)
         }
-    }
-
-    /// Access policies address a run by the resource name (SRN) of its eval.
-    fn srn_parent(&self) -> Option<&'static str> {
-        Some("eval_id")
     }
 
     /// Cancels the run.
@@ -153,11 +150,6 @@ impl PlatformType for EvalRun {
     /// Parses the list's `status` filter.
     fn parse_filter(&self, name: &str, value: &str) -> Result<Filter, Refusal> {
         queued::filter(name, value)
-    }
-
-    /// The read-only fields that REST responses add to the properties.
-    fn list_extra_fields(&self) -> &'static [Extra] {
-        &EXTRAS
     }
 }
 

@@ -5,13 +5,13 @@ mod graph;
 mod nodes;
 mod run;
 
-use crate::definition::{Definition, DependentRule, Dependents, PlatformType, Versions, WriteContext};
+use crate::definition::{Definition, DependentRule, Dependents, PlatformType, WriteContext};
 use crate::findings::Findings;
 use crate::node::Node;
 use crate::references::{self, Reference};
 use crate::route::{RestRoute, UpdateMode};
 use crate::types::version;
-use formwork_core_model::{ErrorCode, ImmutableRule, Json, Kind, Path, PropertySchema};
+use formwork_core_model::{ErrorCode, Json, Kind, Path, PropertySchema};
 use formwork_json_schema::JsonSchema;
 use formwork_store_core::{DomainError, DomainTx};
 
@@ -71,22 +71,14 @@ impl PlatformType for Orchestration {
                 ("state_schema", object("The JSON Schema that the state of a run must match.")),
                 ("input_schema", object("The JSON Schema of its input.")),
             ],
-            // Nothing of it is fixed, so the rule never applies.
-            on_immutable: ImmutableRule::Replace,
             srn_type: "orchestration",
             dependents: &DEPENDENTS,
-            route: &ROUTE,
+            // The API error code for an id that does not exist.
+            not_found_code: ErrorCode::OrchestrationNotFound,
+            // Each change to an orchestration is recorded as a version.
+            versions: Some(&version::ORCHESTRATION),
+            ..Definition::usual(&ROUTE)
         }
-    }
-
-    /// Each change to an orchestration is recorded as a version.
-    fn describe_versions(&self) -> Option<&'static Versions> {
-        Some(&version::ORCHESTRATION)
-    }
-
-    /// The API error code for an id that does not exist.
-    fn not_found_code(&self) -> ErrorCode {
-        ErrorCode::OrchestrationNotFound
     }
 
     /// Marks the orchestration so that its runs enforce `state_schema`.

@@ -10,7 +10,7 @@ use crate::marks::{UNFINISHED_RUN, mark};
 use crate::node::Node;
 use crate::route::{RestAction, RestRoute};
 use crate::types::session::context_credentials;
-use formwork_core_model::{ErrorCode, ImmutableRule, Json, Kind, Path, PropertySchema};
+use formwork_core_model::{ErrorCode, Json, Kind, Path, PropertySchema};
 use formwork_store_core::{DomainError, DomainTx, Link, StoredObject};
 use serde_json::Map;
 
@@ -83,31 +83,25 @@ impl PlatformType for OrchestrationRun {
                     .nullable(),
                 ),
             ],
-            // No route changes the properties of a run, so the rule never applies.
-            on_immutable: ImmutableRule::Replace,
             srn_type: "orchestration",
             dependents: &[crate::definition::Dependents {
                 type_name: "tool_call_count",
                 fields: &["orchestration_run_id"],
                 rule: crate::definition::DependentRule::Cascade,
             }],
-            route: &ROUTE,
+            // The read-only fields that REST responses add to the properties.
+            extra_fields: &EXTRAS,
+            // Access policies address a run by the resource name (SRN) of its orchestration.
+            srn_parent: Some("orchestration_id"),
+            // The API error code for an id that does not exist.
+            not_found_code: ErrorCode::OrchestrationRunNotFound,
+            ..Definition::usual(&ROUTE)
         }
-    }
-
-    /// Access policies address a run by the resource name (SRN) of its orchestration.
-    fn srn_parent(&self) -> Option<&'static str> {
-        Some("orchestration_id")
     }
 
     /// The credentials in the tool context.
     fn find_credentials(&self, properties: Node<'_>) -> Vec<Path> {
         context_credentials(properties)
-    }
-
-    /// The API error code for an id that does not exist.
-    fn not_found_code(&self) -> ErrorCode {
-        ErrorCode::OrchestrationRunNotFound
     }
 
     /// Cancels the run and its child runs.
@@ -145,10 +139,5 @@ impl PlatformType for OrchestrationRun {
     /// Parses the list's `status` filter.
     fn parse_filter(&self, name: &str, value: &str) -> Result<Filter, Refusal> {
         queued::filter(name, value)
-    }
-
-    /// The read-only fields that REST responses add to the properties.
-    fn list_extra_fields(&self) -> &'static [Extra] {
-        &EXTRAS
     }
 }

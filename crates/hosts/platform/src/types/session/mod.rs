@@ -116,8 +116,13 @@ impl PlatformType for Session {
             // new one can be.
             on_immutable: ImmutableRule::ReplaceDeleteFirst,
             srn_type: "session",
-            dependents: &[],
-            route: &ROUTE,
+            // The read-only fields that REST responses add to the properties.
+            extra_fields: &EXTRAS,
+            // These cannot be secret: the checks for an open session read them without decrypting.
+            non_secret_properties: &["agent_id", "actor_id", "inactivity_ttl_seconds", "status"],
+            // The conversation is deleted with the session.
+            owned_members: &[CONVERSATION_ID],
+            ..Definition::usual(&ROUTE)
         }
     }
 
@@ -151,11 +156,6 @@ impl PlatformType for Session {
         context_credentials(properties)
     }
 
-    /// These cannot be secret: the checks for an open session read them without decrypting.
-    fn list_non_secret_properties(&self) -> &'static [&'static str] {
-        &["agent_id", "actor_id", "inactivity_ttl_seconds", "status"]
-    }
-
     /// Indexes the session under its conversation, and under the session that it was forked from.
     fn system_links(&self, system: &Map<String, Json>) -> Vec<Link> {
         super::queued::links(system, &[CONVERSATION_ID, fork::FROM])
@@ -167,11 +167,6 @@ impl PlatformType for Session {
             fork::FORK => fork::fork(tx, &act),
             _ => tags::act(tx, &act),
         }
-    }
-
-    /// The conversation is deleted with the session.
-    fn list_owned_members(&self) -> &'static [&'static str] {
-        &[CONVERSATION_ID]
     }
 
     /// Enforces the agent's `single_session_per_actor` when a session opens, and creates a new session's
@@ -191,11 +186,6 @@ impl PlatformType for Session {
             context.system.insert(LAST_ACTIVITY.to_owned(), json!(now));
         }
         Ok(())
-    }
-
-    /// The read-only fields that REST responses add to the properties.
-    fn list_extra_fields(&self) -> &'static [Extra] {
-        &EXTRAS
     }
 }
 

@@ -7,7 +7,7 @@ use crate::findings::{Findings, Refusal};
 use crate::ids::new_id;
 use crate::properties::Completeness;
 use crate::route::{RestParent, RestRoute};
-use formwork_core_model::{ErrorCode, ImmutableRule, Json, Kind, Path, PropertySchema};
+use formwork_core_model::{ErrorCode, Json, Kind, Path, PropertySchema};
 use formwork_store_core::{DomainError, DomainTx, StoredObject};
 use serde::Serialize;
 use serde_json::{Map, json};
@@ -109,21 +109,15 @@ impl PlatformType for TaskTransition {
                 ("orchestration_run_id", text("The run whose outcome moved it.").nullable()),
                 ("tool_id", text("The tool whose result moved it.").nullable()),
             ],
-            // A record is never changed, so the rule never applies.
-            on_immutable: ImmutableRule::Replace,
             srn_type: "task",
-            dependents: &[],
-            route: &ROUTE,
+            // Access policies address a history entry by the resource name (SRN) of its task.
+            srn_parent: Some("task_id"),
+            ..Definition::usual(&ROUTE)
         }
     }
 
     /// Adds `note` to a response, as an alias of `comment`.
     fn add_derived_fields(&self, properties: &Json, members: &mut Map<String, Json>) {
         members.insert("note".to_owned(), properties["comment"].clone());
-    }
-
-    /// Access policies address a history entry by the resource name (SRN) of its task.
-    fn srn_parent(&self) -> Option<&'static str> {
-        Some("task_id")
     }
 }

@@ -31,7 +31,7 @@ use crate::findings::{Findings, Refusal};
 use crate::node::Node;
 use crate::route::{ActionBody, RestAction, RestRoute, UpdateMode};
 use crate::types::queued;
-use formwork_core_model::{ErrorCode, ImmutableRule, Json, Kind, Path, PropertySchema};
+use formwork_core_model::{ErrorCode, Json, Kind, Path, PropertySchema};
 use formwork_store_core::{DomainError, DomainTx, Link};
 use serde_json::{Map, json};
 
@@ -107,17 +107,14 @@ impl PlatformType for Task {
                         .default(json!({})),
                 ),
             ],
-            // The routes refuse a change of what is fixed.
-            on_immutable: ImmutableRule::Replace,
             srn_type: "task",
             dependents: &DEPENDENTS,
-            route: &ROUTE,
+            // The read-only fields that REST responses add to the properties.
+            extra_fields: &EXTRAS,
+            // The API error code for an id that does not exist.
+            not_found_code: ErrorCode::TaskNotFound,
+            ..Definition::usual(&ROUTE)
         }
-    }
-
-    /// The API error code for an id that does not exist.
-    fn not_found_code(&self) -> ErrorCode {
-        ErrorCode::TaskNotFound
     }
 
     /// Accepts `title` in a request as an alias of `name`.
@@ -181,11 +178,6 @@ impl PlatformType for Task {
     /// Parses the list's `state` and `status` filters.
     fn parse_filter(&self, name: &str, value: &str) -> Result<Filter, Refusal> {
         queued::system_filter(&[STATE, STATUS], name, value)
-    }
-
-    /// The read-only fields that REST responses add to the properties.
-    fn list_extra_fields(&self) -> &'static [Extra] {
-        &EXTRAS
     }
 }
 

@@ -12,7 +12,7 @@ use crate::node::Node;
 use crate::not_running::is_absent_action;
 use crate::references::{self, Reference};
 use crate::route::{RestRoute, UpdateMode};
-use formwork_core_model::{ErrorCode, ImmutableRule, Json, Kind, Path, ProjectId, PropertySchema};
+use formwork_core_model::{ErrorCode, Json, Kind, Path, ProjectId, PropertySchema};
 use formwork_store_core::{DomainError, DomainTx};
 use heck::ToKebabCase as _;
 use std::collections::BTreeSet;
@@ -87,11 +87,9 @@ impl PlatformType for Tool {
                 ("output_mapping", object("JSON Logic that transforms the result.")),
                 ("guardrail_ids", list("The guardrails on its calls.").refers_to("guardrail")),
             ],
-            // Nothing of it is fixed, so the rule never applies.
-            on_immutable: ImmutableRule::Replace,
             srn_type: "tool",
             dependents: &DEPENDENTS,
-            route: &ROUTE,
+            ..Definition::usual(&ROUTE)
         }
     }
 

@@ -5,13 +5,13 @@ mod payload;
 mod states;
 
 use super::name_key;
-use crate::definition::{Definition, DependentRule, Dependents, Extra, PlatformType, Versions};
+use crate::definition::{Definition, DependentRule, Dependents, Extra, PlatformType};
 use crate::findings::{Findings, Refusal};
 use crate::node::Node;
 use crate::references::{self, Reference};
 use crate::route::{RestRoute, UpdateMode};
 use crate::types::version;
-use formwork_core_model::{ErrorCode, ImmutableRule, Json, Kind, PropertySchema};
+use formwork_core_model::{ErrorCode, Json, Kind, PropertySchema};
 use formwork_store_core::UniqueKey;
 
 pub(crate) struct Workflow;
@@ -69,27 +69,18 @@ impl PlatformType for Workflow {
                     PropertySchema::new(Kind::Object, "The JSON Schema of a task's payload.").nullable(),
                 ),
             ],
-            // Nothing of it is fixed, so the rule never applies.
-            on_immutable: ImmutableRule::Replace,
             srn_type: "workflow",
             dependents: &DEPENDENTS,
-            route: &ROUTE,
+            // The read-only fields that REST responses add to the properties.
+            extra_fields: &EXTRAS,
+            // The name is a unique key, so it cannot be secret.
+            non_secret_properties: &["name"],
+            // The API error code for an id that does not exist.
+            not_found_code: ErrorCode::WorkflowNotFound,
+            // Each change to a workflow is recorded as a version.
+            versions: Some(&version::WORKFLOW),
+            ..Definition::usual(&ROUTE)
         }
-    }
-
-    /// Each change to a workflow is recorded as a version.
-    fn describe_versions(&self) -> Option<&'static Versions> {
-        Some(&version::WORKFLOW)
-    }
-
-    /// The read-only fields that REST responses add to the properties.
-    fn list_extra_fields(&self) -> &'static [Extra] {
-        &EXTRAS
-    }
-
-    /// The API error code for an id that does not exist.
-    fn not_found_code(&self) -> ErrorCode {
-        ErrorCode::WorkflowNotFound
     }
 
     /// Checks the states, the transitions and the schema of the payload.
@@ -98,11 +89,6 @@ impl PlatformType for Workflow {
         if let Some(schema) = properties.member("payload_schema") {
             payload::check(schema, findings);
         }
-    }
-
-    /// The name is a unique key, so it cannot be secret.
-    fn list_non_secret_properties(&self) -> &'static [&'static str] {
-        &["name"]
     }
 
     /// Collects the ids of the agents, orchestrations and tools that states dispatch.
