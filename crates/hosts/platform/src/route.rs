@@ -137,6 +137,16 @@ pub struct ActionField {
     pub doc: &'static str,
 }
 
+impl ActionField {
+    pub(crate) const fn optional(name: &'static str, kind: Kind, doc: &'static str) -> Self {
+        Self { name, kind, required: false, doc }
+    }
+
+    pub(crate) const fn required(name: &'static str, kind: Kind, doc: &'static str) -> Self {
+        Self { name, kind, required: true, doc }
+    }
+}
+
 impl RestAction {
     /// A `GET` action.
     pub(crate) const fn get(path: &'static str, operation: &'static str) -> Self {

@@ -104,6 +104,11 @@ pub(crate) struct Dependents {
 }
 
 impl Dependents {
+    /// Dependents that are deleted with the object.
+    pub(crate) const fn cascading(type_name: &'static str, fields: &'static [&'static str]) -> Self {
+        Self { type_name, fields, rule: DependentRule::Cascade }
+    }
+
     /// Dependents that block the delete, even a forced one. See [`DependentRule::Block`].
     pub(crate) const fn blocking(
         type_name: &'static str,
@@ -151,7 +156,7 @@ pub(crate) struct Versions {
 impl Versions {
     /// The rule that deletes an object's versions with it.
     fn dependents(&'static self) -> Dependents {
-        Dependents { type_name: self.name, fields: self.of, rule: DependentRule::Cascade }
+        Dependents::cascading(self.name, self.of)
     }
 }
 

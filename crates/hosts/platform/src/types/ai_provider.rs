@@ -1,6 +1,6 @@
 //! `ai_provider`: a model vendor with the key to reach it.
 
-use crate::definition::{Definition, DependentRule, Dependents, PlatformType};
+use crate::definition::{Definition, Dependents, PlatformType};
 use crate::findings::Findings;
 use crate::node::Node;
 use crate::route::{RestRoute, UpdateMode};
@@ -39,7 +39,7 @@ static ROUTE: RestRoute = RestRoute {
 
 /// Its own prices are deleted with it. `force` never overrides agents and chats.
 static DEPENDENTS: [Dependents; 4] = [
-    Dependents { type_name: "provider_price", fields: &["ai_provider_id"], rule: DependentRule::Cascade },
+    Dependents::cascading("provider_price", &["ai_provider_id"]),
     Dependents::blocking(
         "agent",
         &["ai_provider_id", "knowledge_config.extraction.ai_provider_id"],

@@ -1,7 +1,7 @@
 //! `conversation`: a list of messages that several may write.
 
 use super::message;
-use crate::definition::{Act, Definition, DependentRule, Dependents, PlatformType};
+use crate::definition::{Act, Definition, Dependents, PlatformType};
 use crate::findings::{Findings, Refusal};
 use crate::node::Node;
 use crate::route::{ActionBody, ActionField, RelatedList, RestAction, RestRoute, UpdateMode};
@@ -21,16 +21,15 @@ const TAGS: [RestAction; 3] =
 const ADD: &str = "AddConversationMessage";
 
 static MESSAGE: [ActionField; 5] = [
-    ActionField { name: "message", kind: Kind::String, required: true, doc: "The text." },
-    ActionField { name: "role", kind: Kind::String, required: true, doc: "`user` or `assistant`." },
-    ActionField { name: "actor_id", kind: Kind::String, required: false, doc: "Who says it." },
-    ActionField {
-        name: "position",
-        kind: Kind::Integer,
-        required: false,
-        doc: "The number of messages before it. A message can only be added at the end.",
-    },
-    ActionField { name: "metadata", kind: Kind::Object, required: false, doc: "Anything else about it." },
+    ActionField::required("message", Kind::String, "The text."),
+    ActionField::required("role", Kind::String, "`user` or `assistant`."),
+    ActionField::optional("actor_id", Kind::String, "Who says it."),
+    ActionField::optional(
+        "position",
+        Kind::Integer,
+        "The number of messages before it. A message can only be added at the end.",
+    ),
+    ActionField::optional("metadata", Kind::Object, "Anything else about it."),
 ];
 
 static ROUTE: RestRoute = RestRoute {
@@ -62,8 +61,7 @@ static ROUTE: RestRoute = RestRoute {
     ..RestRoute::USUAL
 };
 
-static DEPENDENTS: [Dependents; 1] =
-    [Dependents { type_name: "message", fields: &["conversation_id"], rule: DependentRule::Cascade }];
+static DEPENDENTS: [Dependents; 1] = [Dependents::cascading("message", &["conversation_id"])];
 
 impl PlatformType for Conversation {
     /// Describes the type: its names, properties, routes, and the objects that depend on it.

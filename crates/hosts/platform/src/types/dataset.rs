@@ -1,6 +1,6 @@
 //! `dataset`: the cases that evals put to an agent.
 
-use crate::definition::{Definition, DependentRule, Dependents, PlatformType};
+use crate::definition::{Definition, Dependents, PlatformType};
 use crate::route::{RestRoute, UpdateMode};
 use formwork_core_model::{Json, Kind, PropertySchema};
 use formwork_store_core::UniqueKey;
@@ -22,10 +22,8 @@ static ROUTE: RestRoute = RestRoute {
     ..RestRoute::USUAL
 };
 
-static DEPENDENTS: [Dependents; 2] = [
-    Dependents { type_name: "dataset_item", fields: &["dataset_id"], rule: DependentRule::Cascade },
-    Dependents { type_name: "eval", fields: &["dataset_id"], rule: DependentRule::Cascade },
-];
+static DEPENDENTS: [Dependents; 2] =
+    [Dependents::cascading("dataset_item", &["dataset_id"]), Dependents::cascading("eval", &["dataset_id"])];
 
 impl PlatformType for Dataset {
     /// Describes the type: its names, properties, routes, and the objects that depend on it.

@@ -1,7 +1,7 @@
 //! `memory`: a collection of entries that agents remember.
 
 use super::check_texts;
-use crate::definition::{Definition, DependentRule, Dependents, Filter, PlatformType};
+use crate::definition::{Definition, Dependents, Filter, PlatformType};
 use crate::findings::{Findings, Refusal};
 use crate::node::Node;
 use crate::route::{RestRoute, UpdateMode};
@@ -25,8 +25,7 @@ static ROUTE: RestRoute = RestRoute {
     ..RestRoute::USUAL
 };
 
-static DEPENDENTS: [Dependents; 1] =
-    [Dependents { type_name: "memory_entry", fields: &["memory_id"], rule: DependentRule::Cascade }];
+static DEPENDENTS: [Dependents; 1] = [Dependents::cascading("memory_entry", &["memory_id"])];
 
 impl PlatformType for Memory {
     /// Describes the type: its names, properties, routes, and the objects that depend on it.

@@ -6,7 +6,7 @@ use crate::automation::{
     schedule::{self, NEXT_FIRE_AT},
 };
 use crate::cron::{Cron, CronError};
-use crate::definition::{Act, Definition, DependentRule, Dependents, Extra, PlatformType, WriteContext};
+use crate::definition::{Act, Definition, Dependents, Extra, PlatformType, WriteContext};
 use crate::findings::{Findings, Refusal};
 use crate::node::Node;
 use crate::pause;
@@ -46,8 +46,7 @@ static ROUTE: RestRoute = RestRoute {
     ..RestRoute::USUAL
 };
 
-static DEPENDENTS: [Dependents; 1] =
-    [Dependents { type_name: "trigger_firing", fields: &["trigger_id"], rule: DependentRule::Cascade }];
+static DEPENDENTS: [Dependents; 1] = [Dependents::cascading("trigger_firing", &["trigger_id"])];
 
 static EXTRAS: [Extra; 3] = [
     Extra::new("paused", "boolean").never_null().computed(|system| pause::is_paused(system).into()),

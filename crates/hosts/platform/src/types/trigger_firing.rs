@@ -19,18 +19,12 @@ const NAME: &str = "trigger_firing";
 pub(super) const FIRE: &str = "FireTrigger";
 /// The fields of a request to fire a trigger.
 pub(super) static FIELDS: [ActionField; 2] = [
-    ActionField {
-        name: "input",
-        kind: Kind::Object,
-        required: false,
-        doc: "The input, which overrides the trigger's own.",
-    },
-    ActionField {
-        name: "wait",
-        kind: Kind::Boolean,
-        required: false,
-        doc: "Whether to answer only when the firing has ended (default: true).",
-    },
+    ActionField::optional("input", Kind::Object, "The input, which overrides the trigger's own."),
+    ActionField::optional(
+        "wait",
+        Kind::Boolean,
+        "Whether to answer only when the firing has ended (default: true).",
+    ),
 ];
 
 static EXTRAS: [Extra; 4] = [

@@ -2,7 +2,7 @@
 
 use super::{event_pattern_problem, url_problem};
 use crate::automation::{audit_cursor, names, queue, subscriber};
-use crate::definition::{Act, Definition, DependentRule, Dependents, Extra, PlatformType, WriteContext};
+use crate::definition::{Act, Definition, Dependents, Extra, PlatformType, WriteContext};
 use crate::findings::Findings;
 use crate::node::Node;
 use crate::pause;
@@ -35,8 +35,7 @@ static ROUTE: RestRoute = RestRoute {
     ..RestRoute::USUAL
 };
 
-static DEPENDENTS: [Dependents; 1] =
-    [Dependents { type_name: "webhook_delivery", fields: &["webhook_id"], rule: DependentRule::Cascade }];
+static DEPENDENTS: [Dependents; 1] = [Dependents::cascading("webhook_delivery", &["webhook_id"])];
 
 static EXTRAS: [Extra; 2] = [
     Extra::new("paused", "boolean").never_null().computed(|system| pause::is_paused(system).into()),

@@ -69,9 +69,9 @@ static DEPENDENTS: [Dependents; 7] = [
         ErrorCode::AgentHasDependents,
         "ingestionRuleCount",
     ),
-    Dependents { type_name: "approval", fields: &["agent_id"], rule: DependentRule::Cascade },
-    Dependents { type_name: "session", fields: &["agent_id"], rule: DependentRule::Cascade },
-    Dependents { type_name: "eval", fields: &["agent_id"], rule: DependentRule::Cascade },
+    Dependents::cascading("approval", &["agent_id"]),
+    Dependents::cascading("session", &["agent_id"]),
+    Dependents::cascading("eval", &["agent_id"]),
     Dependents { type_name: "actor", fields: &["agent_id"], rule: DependentRule::Detach },
 ];
 

@@ -4,9 +4,7 @@ mod chunks;
 pub(crate) mod ingested;
 
 use super::{check_least, file};
-use crate::definition::{
-    Act, Definition, DependentRule, Dependents, Extra, Filter, PlatformType, WriteContext,
-};
+use crate::definition::{Act, Definition, Dependents, Extra, Filter, PlatformType, WriteContext};
 use crate::document::{Document as StoredForm, FILE_DOCUMENT};
 use crate::findings::{Findings, Refusal};
 use crate::ids::new_id;
@@ -58,11 +56,9 @@ static ROUTE: RestRoute = RestRoute {
 };
 
 /// The vectors that searches have stored for a document or a memory entry.
-pub(super) const VECTORS: Dependents =
-    Dependents { type_name: "embedding", fields: &["owner_id"], rule: DependentRule::Cascade };
+pub(super) const VECTORS: Dependents = Dependents::cascading("embedding", &["owner_id"]);
 
-static DEPENDENTS: [Dependents; 2] =
-    [Dependents { type_name: CHUNK, fields: &[DOCUMENT_LINK], rule: DependentRule::Cascade }, VECTORS];
+static DEPENDENTS: [Dependents; 2] = [Dependents::cascading(CHUNK, &[DOCUMENT_LINK]), VECTORS];
 
 static EXTRAS: [Extra; 6] = [
     Extra::new("file_id", "string").never_null(),

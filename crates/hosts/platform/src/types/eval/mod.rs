@@ -4,7 +4,7 @@ mod result;
 mod run;
 mod scorers;
 
-use crate::definition::{Definition, DependentRule, Dependents, PlatformType};
+use crate::definition::{Definition, Dependents, PlatformType};
 use crate::findings::{Findings, Refusal};
 use crate::node::Node;
 use crate::references::{self, Reference};
@@ -32,8 +32,7 @@ static ROUTE: RestRoute = RestRoute {
     ..RestRoute::USUAL
 };
 
-static DEPENDENTS: [Dependents; 1] =
-    [Dependents { type_name: "eval_run", fields: &["eval_id"], rule: DependentRule::Cascade }];
+static DEPENDENTS: [Dependents; 1] = [Dependents::cascading("eval_run", &["eval_id"])];
 
 impl PlatformType for Eval {
     /// Describes the type: its names, properties, routes, and the objects that depend on it.

@@ -3,7 +3,7 @@
 use super::super::queued::{self, CancelSpelling};
 use crate::automation::queue;
 use crate::definition::{
-    Act, Definition, DependentRule, Dependents, Extra, Filter, PlatformCatalog, PlatformType, WriteContext,
+    Act, Definition, Dependents, Extra, Filter, PlatformCatalog, PlatformType, WriteContext,
 };
 use crate::document::{Document, VERSION};
 use crate::findings::Refusal;
@@ -47,8 +47,7 @@ static ROUTE: RestRoute = RestRoute {
     ..RestRoute::USUAL
 };
 
-static DEPENDENTS: [Dependents; 1] =
-    [Dependents { type_name: "eval_result", fields: &["eval_run_id"], rule: DependentRule::Cascade }];
+static DEPENDENTS: [Dependents; 1] = [Dependents::cascading("eval_result", &["eval_run_id"])];
 
 static EXTRAS: [Extra; 11] = [
     queued::SHOWN,

@@ -5,7 +5,7 @@ mod graph;
 mod nodes;
 mod run;
 
-use crate::definition::{Definition, DependentRule, Dependents, PlatformType, WriteContext};
+use crate::definition::{Definition, Dependents, PlatformType, WriteContext};
 use crate::findings::Findings;
 use crate::node::Node;
 use crate::references::{self, Reference};
@@ -39,11 +39,7 @@ static ROUTE: RestRoute = RestRoute {
     ..RestRoute::USUAL
 };
 
-static DEPENDENTS: [Dependents; 1] = [Dependents {
-    type_name: "orchestration_run",
-    fields: &["orchestration_id"],
-    rule: DependentRule::Cascade,
-}];
+static DEPENDENTS: [Dependents; 1] = [Dependents::cascading("orchestration_run", &["orchestration_id"])];
 
 impl PlatformType for Orchestration {
     /// Describes the type: its names, properties, routes, and the objects that depend on it.

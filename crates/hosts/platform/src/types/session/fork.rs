@@ -29,32 +29,16 @@ pub(super) const FORKED: RelatedList = RelatedList { type_name: "session", field
 const MOST: usize = 500;
 
 pub(super) static FIELDS: [ActionField; 6] = [
-    ActionField {
-        name: "position",
-        kind: Kind::Integer,
-        required: false,
-        doc: "The last message to copy; all of them by default.",
-    },
-    ActionField { name: "name", kind: Kind::String, required: false, doc: "The name of the new one." },
-    ActionField {
-        name: "fork_at_position",
-        kind: Kind::Integer,
-        required: false,
-        doc: "The last message to copy, counted from 0; excludes `position`.",
-    },
-    ActionField {
-        name: "agent_id",
-        kind: Kind::String,
-        required: false,
-        doc: "Another agent for the new one.",
-    },
-    ActionField { name: "tags", kind: Kind::Object, required: false, doc: "Other tags for the new one." },
-    ActionField {
-        name: "tool_context",
-        kind: Kind::Object,
-        required: false,
-        doc: "Another tool context for the new one.",
-    },
+    ActionField::optional("position", Kind::Integer, "The last message to copy; all of them by default."),
+    ActionField::optional("name", Kind::String, "The name of the new one."),
+    ActionField::optional(
+        "fork_at_position",
+        Kind::Integer,
+        "The last message to copy, counted from 0; excludes `position`.",
+    ),
+    ActionField::optional("agent_id", Kind::String, "Another agent for the new one."),
+    ActionField::optional("tags", Kind::Object, "Other tags for the new one."),
+    ActionField::optional("tool_context", Kind::Object, "Another tool context for the new one."),
 ];
 
 /// `POST …/fork`: creates the new session, copies the messages into it, and returns it.

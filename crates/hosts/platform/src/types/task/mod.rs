@@ -24,9 +24,7 @@ pub(crate) use entering::{abandon, discard, place, wake_those_awaiting};
 pub(super) use guard_context::unknown_reads;
 pub(crate) use history::TaskTransition;
 
-use crate::definition::{
-    Act, Definition, DependentRule, Dependents, Extra, Filter, PlatformType, WriteContext,
-};
+use crate::definition::{Act, Definition, Dependents, Extra, Filter, PlatformType, WriteContext};
 use crate::findings::{Findings, Refusal};
 use crate::node::Node;
 use crate::route::{ActionBody, RestAction, RestRoute, UpdateMode};
@@ -65,8 +63,7 @@ static ROUTE: RestRoute = RestRoute {
     ..RestRoute::USUAL
 };
 
-static DEPENDENTS: [Dependents; 1] =
-    [Dependents { type_name: "task_transition", fields: &["task_id"], rule: DependentRule::Cascade }];
+static DEPENDENTS: [Dependents; 1] = [Dependents::cascading("task_transition", &["task_id"])];
 
 static EXTRAS: [Extra; 10] = [
     Extra::new("automation_error", "object"),

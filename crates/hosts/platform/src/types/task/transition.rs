@@ -22,15 +22,14 @@ pub(super) const OPERATION: &str = "TransitionTask";
 
 /// The fields of its body.
 pub(super) static FIELDS: [ActionField; 4] = [
-    ActionField { name: "transition", kind: Kind::String, required: true, doc: "Which way to go." },
-    ActionField {
-        name: "payload",
-        kind: Kind::Object,
-        required: false,
-        doc: "Changes to the payload, by key. Guards read the changed payload.",
-    },
-    ActionField { name: "comment", kind: Kind::String, required: false, doc: "Why, for the history." },
-    ActionField { name: "note", kind: Kind::String, required: false, doc: "Another name for `comment`." },
+    ActionField::required("transition", Kind::String, "Which way to go."),
+    ActionField::optional(
+        "payload",
+        Kind::Object,
+        "Changes to the payload, by key. Guards read the changed payload.",
+    ),
+    ActionField::optional("comment", Kind::String, "Why, for the history."),
+    ActionField::optional("note", Kind::String, "Another name for `comment`."),
 ];
 
 /// Who creates or moves a task.

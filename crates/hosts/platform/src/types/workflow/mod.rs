@@ -5,7 +5,7 @@ mod payload;
 mod states;
 
 use super::name_key;
-use crate::definition::{Definition, DependentRule, Dependents, Extra, PlatformType};
+use crate::definition::{Definition, Dependents, Extra, PlatformType};
 use crate::findings::{Findings, Refusal};
 use crate::node::Node;
 use crate::references::{self, Reference};
@@ -35,7 +35,7 @@ static ROUTE: RestRoute = RestRoute {
 /// An open task links to its workflow by both fields, a closed one by the second only.
 static DEPENDENTS: [Dependents; 2] = [
     Dependents::blocking("task", &["open_in"], ErrorCode::WorkflowHasOpenTasks, "openTaskCount"),
-    Dependents { type_name: "task", fields: &["workflow_id"], rule: DependentRule::Cascade },
+    Dependents::cascading("task", &["workflow_id"]),
 ];
 
 static EXTRAS: [Extra; 1] =
