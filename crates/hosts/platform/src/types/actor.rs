@@ -6,7 +6,8 @@ use crate::findings::Findings;
 use crate::node::Node;
 use crate::route::{RestRoute, UpdateMode};
 use crate::tags;
-use formwork_core_model::{ErrorCode, Json, Kind, Path, ProjectId, PropertySchema};
+use crate::types::text;
+use formwork_core_model::{ErrorCode, Json, Path, ProjectId, PropertySchema};
 use formwork_store_core::{DomainError, DomainTx, StoredObject, UniqueKey};
 
 pub(crate) struct Actor;
@@ -43,7 +44,6 @@ static DEPENDENTS: [Dependents; 3] = [
 impl PlatformType for Actor {
     /// Describes the type: its names, properties, routes, and the objects that depend on it.
     fn define(&self) -> Definition {
-        let text = |doc: &'static str| PropertySchema::new(Kind::String, doc);
         Definition {
             title: "actor",
             noun: "Actor",

@@ -4,7 +4,8 @@ use crate::definition::{Definition, Dependents, PlatformType};
 use crate::findings::Findings;
 use crate::node::Node;
 use crate::route::{RestRoute, UpdateMode};
-use formwork_core_model::{ErrorCode, Kind, Path, PropertySchema};
+use crate::types::{object, text};
+use formwork_core_model::{ErrorCode, Path};
 
 pub(crate) struct AiProvider;
 
@@ -64,28 +65,12 @@ impl PlatformType for AiProvider {
             id_prefix: "aip",
             doc: "A vendor of language models, and how to reach it.",
             properties: vec![
-                ("name", PropertySchema::new(Kind::String, "Its name, which need not be unique.").required()),
-                ("provider", PropertySchema::new(Kind::String, "The vendor.").required().one_of(PROVIDERS)),
-                (
-                    "default_model",
-                    PropertySchema::new(Kind::String, "The model of agents and chats that name none.")
-                        .nullable(),
-                ),
-                (
-                    "secret_id",
-                    PropertySchema::new(Kind::String, "The secret that holds the API key.")
-                        .nullable()
-                        .refers_to("secret"),
-                ),
-                (
-                    "base_url",
-                    PropertySchema::new(
-                        Kind::String,
-                        "Where the API is, if not at the vendor's own address.",
-                    )
-                    .nullable(),
-                ),
-                ("config", PropertySchema::new(Kind::Object, "Further settings for the vendor.").nullable()),
+                ("name", text("Its name, which need not be unique.").required()),
+                ("provider", text("The vendor.").required().one_of(PROVIDERS)),
+                ("default_model", text("The model of agents and chats that name none.").nullable()),
+                ("secret_id", text("The secret that holds the API key.").nullable().refers_to("secret")),
+                ("base_url", text("Where the API is, if not at the vendor's own address.").nullable()),
+                ("config", object("Further settings for the vendor.").nullable()),
             ],
             srn_type: "aiProvider",
             dependents: &DEPENDENTS,

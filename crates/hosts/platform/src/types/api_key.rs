@@ -6,6 +6,7 @@ use crate::definition::{Definition, Extra, PlatformType, WriteContext};
 use crate::findings::{Findings, Refusal};
 use crate::node::Node;
 use crate::route::{RestRoute, UpdateMode};
+use crate::types::{array, text};
 use crate::view::iso;
 use formwork_core_model::{
     ActorId, Digest, ErrorCode, InstanceKey, Json, Kind, Path, ProjectId, PropertySchema, Timestamp,
@@ -79,16 +80,13 @@ impl PlatformType for ApiKey {
             id_prefix: "key",
             doc: "A credential that a program uses on behalf of its creator.",
             properties: vec![
-                ("name", PropertySchema::new(Kind::String, "Its name, which need not be unique.").required()),
+                ("name", text("Its name, which need not be unique.").required()),
                 (
                     "policy_ids",
-                    PropertySchema::new(
-                        Kind::Array,
-                        "The policies that limit it, within its owner's permissions.",
-                    )
-                    .refers_to("policy")
-                    .shaped(super::texts())
-                    .default(json!([])),
+                    array("The policies that limit it, within its owner's permissions.")
+                        .refers_to("policy")
+                        .shaped(super::texts())
+                        .default(json!([])),
                 ),
             ],
             srn_type: "api_key",

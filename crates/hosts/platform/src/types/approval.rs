@@ -4,6 +4,7 @@ use crate::automation::runs::RUN_OF_APPROVAL;
 use crate::definition::{Definition, PlatformType, WriteContext};
 use crate::marks::{PAUSED, marks};
 use crate::route::RestRoute;
+use crate::types::text;
 use formwork_core_model::{Json, Kind, PropertySchema};
 use formwork_store_core::{DomainError, DomainTx, Link};
 use serde_json::Map;
@@ -24,7 +25,6 @@ static ROUTE: RestRoute = RestRoute {
 impl PlatformType for Approval {
     /// Describes the type: its names, properties, routes, and the objects that depend on it.
     fn define(&self) -> Definition {
-        let text = |doc: &'static str| PropertySchema::new(Kind::String, doc);
         let object = |doc: &'static str| PropertySchema::new(Kind::Object, doc);
         Definition {
             title: "approval",

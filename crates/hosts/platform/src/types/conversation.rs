@@ -6,6 +6,7 @@ use crate::findings::{Findings, Refusal};
 use crate::node::Node;
 use crate::route::{ActionBody, ActionField, RelatedList, RestAction, RestRoute, UpdateMode};
 use crate::tags;
+use crate::types::text;
 use crate::view;
 use formwork_core_model::{ErrorCode, ImmutableRule, Json, Kind, PropertySchema};
 use formwork_store_core::{DomainError, DomainTx};
@@ -66,7 +67,6 @@ static DEPENDENTS: [Dependents; 1] = [Dependents::cascading("message", &["conver
 impl PlatformType for Conversation {
     /// Describes the type: its names, properties, routes, and the objects that depend on it.
     fn define(&self) -> Definition {
-        let text = |doc: &'static str| PropertySchema::new(Kind::String, doc);
         Definition {
             title: "conversation",
             noun: "Conversation",

@@ -2,7 +2,8 @@
 
 use crate::definition::{Definition, Dependents, PlatformType};
 use crate::route::{RestRoute, UpdateMode};
-use formwork_core_model::{Json, Kind, PropertySchema};
+use crate::types::text;
+use formwork_core_model::Json;
 use formwork_store_core::UniqueKey;
 
 pub(crate) struct Dataset;
@@ -34,8 +35,8 @@ impl PlatformType for Dataset {
             id_prefix: "dset",
             doc: "The cases that evals put to an agent.",
             properties: vec![
-                ("name", PropertySchema::new(Kind::String, "Its name, which must be unique.").required()),
-                ("description", PropertySchema::new(Kind::String, "Its purpose.").nullable()),
+                ("name", text("Its name, which must be unique.").required()),
+                ("description", text("Its purpose.").nullable()),
             ],
             srn_type: "dataset",
             dependents: &DEPENDENTS,

@@ -7,6 +7,7 @@ use crate::findings::{Findings, Refusal};
 use crate::node::{GAP, Node};
 use crate::route::{RestRoute, UpdateMode};
 use crate::tags;
+use crate::types::integer;
 use formwork_core_model::{ErrorCode, ImmutableRule, Json, Kind, Path, PropertySchema};
 use formwork_store_core::{DomainError, DomainTx, StoredObject, UniqueKey};
 use serde_json::{Map, json};
@@ -55,12 +56,7 @@ impl PlatformType for File {
                 ("prefix", text("The directory that contains it.").default("/")),
                 ("filename", text("Its own name; with the directory it is unique.")),
                 ("content_type", text("Its media type; cannot change.").create_only()),
-                (
-                    "size",
-                    PropertySchema::new(Kind::Integer, "How many bytes it has; cannot change.")
-                        .nullable()
-                        .create_only(),
-                ),
+                ("size", integer("How many bytes it has; cannot change.").nullable().create_only()),
                 ("metadata", text("Anything else about it, as JSON text.")),
             ],
             // A path belongs to one file at a time, so the old one must go before the new one can

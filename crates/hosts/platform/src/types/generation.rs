@@ -5,6 +5,7 @@ use crate::definition::{Act, Definition, Extra, PlatformType, WriteContext};
 use crate::document::Document;
 use crate::findings::Refusal;
 use crate::marks::{PURGED, RUNNING, marks};
+use crate::types::{array, text};
 use formwork_core_model::{ErrorCode, Json, Kind, ProjectId, PropertySchema};
 use formwork_store_core::{DomainError, DomainTx, Link};
 use serde_json::{Map, json};
@@ -38,7 +39,6 @@ static EXTRAS: [Extra; 18] = [
 impl PlatformType for Generation {
     /// Describes the type: its names, properties, routes, and the objects that depend on it.
     fn define(&self) -> Definition {
-        let text = |doc: &'static str| PropertySchema::new(Kind::String, doc);
         let object = |doc: &'static str| PropertySchema::new(Kind::Object, doc).nullable();
         Definition {
             title: "generation",
@@ -79,7 +79,7 @@ impl PlatformType for Generation {
                         "pending_approval",
                     ]),
                 ),
-                ("input", PropertySchema::new(Kind::Array, "The messages that it was given.").nullable()),
+                ("input", array("The messages that it was given.").nullable()),
                 ("output", object("The output: `content`, and `object` if a schema was requested.")),
                 ("error", object("Why it failed.")),
                 ("metadata", object("Anything else about it.")),

@@ -7,6 +7,7 @@ use crate::node::Node;
 use crate::project;
 use crate::route::{RestRoute, UpdateMode};
 use crate::types::version;
+use crate::types::{boolean, integer, object, text};
 use formwork_core_model::{ErrorCode, Json, Kind, Path, PropertySchema};
 use serde_json::{Map, json};
 
@@ -72,7 +73,6 @@ static EXTRAS: [Extra; 1] = [
 impl PlatformType for Guardrail {
     /// Describes the type: its names, properties, routes, and the objects that depend on it.
     fn define(&self) -> Definition {
-        let text = |doc: &'static str| PropertySchema::new(Kind::String, doc);
         Definition {
             title: "guardrail",
             noun: "Guardrail",
@@ -91,15 +91,8 @@ impl PlatformType for Guardrail {
                     .required(),
                 ),
                 ("default_class", text("The class where `class` decides none.").default("C")),
-                ("guard", PropertySchema::new(Kind::Object, "JSON Logic that decides class `B`.").nullable()),
-                (
-                    "escalate",
-                    PropertySchema::new(
-                        Kind::Boolean,
-                        "Whether a call that `guard` rejects waits for approval.",
-                    )
-                    .nullable(),
-                ),
+                ("guard", object("JSON Logic that decides class `B`.").nullable()),
+                ("escalate", boolean("Whether a call that `guard` rejects waits for approval.").nullable()),
                 (
                     "context_tool_id",
                     text("The tool that fetches the context for expressions.").nullable().refers_to("tool"),
@@ -123,10 +116,7 @@ impl PlatformType for Guardrail {
 
     /// Adds `expires_in`, which the REST API accepts and templates cannot declare.
     fn rest_properties(&self) -> Vec<(&'static str, PropertySchema)> {
-        vec![(
-            "expires_in",
-            PropertySchema::new(Kind::Integer, "After how many seconds an approval expires.").nullable(),
-        )]
+        vec![("expires_in", integer("After how many seconds an approval expires.").nullable())]
     }
 
     /// Flattens the `document` of a request body into properties. It replaces all of `IN_DOCUMENT`, so a member that

@@ -5,7 +5,8 @@ use crate::definition::{Definition, Dependents, Filter, PlatformType};
 use crate::findings::{Findings, Refusal};
 use crate::node::Node;
 use crate::route::{RestRoute, UpdateMode};
-use formwork_core_model::{Json, Kind, Path, PropertySchema};
+use crate::types::{array, text};
+use formwork_core_model::{Json, Path};
 use formwork_rules::Wildcards;
 
 pub(crate) struct Memory;
@@ -36,9 +37,9 @@ impl PlatformType for Memory {
             id_prefix: "mem",
             doc: "A collection of entries that agents remember.",
             properties: vec![
-                ("name", PropertySchema::new(Kind::String, "Its name, which need not be unique.").required()),
-                ("description", PropertySchema::new(Kind::String, "Its purpose.").nullable()),
-                ("tags", PropertySchema::new(Kind::Array, "Tags.").nullable().shaped(super::texts())),
+                ("name", text("Its name, which need not be unique.").required()),
+                ("description", text("Its purpose.").nullable()),
+                ("tags", array("Tags.").nullable().shaped(super::texts())),
             ],
             srn_type: "memory",
             dependents: &DEPENDENTS,

@@ -5,7 +5,8 @@ use crate::definition::{Definition, Extra, Filter, PlatformType};
 use crate::findings::{Findings, Refusal};
 use crate::node::Node;
 use crate::route::{RestRoute, UpdateMode};
-use formwork_core_model::{ErrorCode, ImmutableRule, Json, Kind, Path, PropertySchema};
+use crate::types::{array, object, text};
+use formwork_core_model::{ErrorCode, ImmutableRule, Json, Path};
 
 pub(crate) struct MemoryEntry;
 
@@ -43,21 +44,21 @@ impl PlatformType for MemoryEntry {
             properties: vec![
                 (
                     "memory_id",
-                    PropertySchema::new(Kind::String, "The memory that holds it; cannot change.")
+                    text("The memory that holds it; cannot change.")
                         .required()
                         .refers_to("memory")
                         .create_only(),
                 ),
-                ("content", PropertySchema::new(Kind::String, "The text to remember.").required()),
+                ("content", text("The text to remember.").required()),
                 (
                     "source_type",
-                    PropertySchema::new(Kind::String, "Where it came from; cannot change.")
+                    text("Where it came from; cannot change.")
                         .one_of(&["manual", "agent", "extraction", "orchestration"])
                         .default("manual")
                         .create_only(),
                 ),
-                ("tags", PropertySchema::new(Kind::Array, "Tags.").nullable().shaped(super::texts())),
-                ("metadata", PropertySchema::new(Kind::Object, "Anything else about it.").nullable()),
+                ("tags", array("Tags.").nullable().shaped(super::texts())),
+                ("metadata", object("Anything else about it.").nullable()),
             ],
             // An entry is worth no more than its content, so a new one with the same content is
             // as good: the old one goes once the new one is there.

@@ -9,8 +9,9 @@ use crate::ids::new_id;
 use crate::node::Node;
 use crate::rewrite::rewrite;
 use crate::route::{RestParent, RestRoute};
+use crate::types::{object, text};
 use crate::view::iso;
-use formwork_core_model::{ErrorCode, Json, Kind, Path, ProjectId, PropertySchema, Timestamp};
+use formwork_core_model::{ErrorCode, Json, Path, ProjectId, Timestamp};
 use formwork_secret::Secret;
 use formwork_store_core::{DomainError, DomainTx, Link, ListQuery, NewObject, StoredObject, UniqueKey};
 use serde_json::{Map, json};
@@ -57,7 +58,6 @@ static EXTRAS: [Extra; 9] = [
 impl PlatformType for Message {
     /// Describes the type: its names, properties, routes, and the objects that depend on it.
     fn define(&self) -> Definition {
-        let text = |doc: &'static str| PropertySchema::new(Kind::String, doc);
         Definition {
             title: "message",
             noun: "Message",
@@ -77,11 +77,7 @@ impl PlatformType for Message {
                     "idempotency_key",
                     text("A message that is sent again with the same key is not added twice.").nullable(),
                 ),
-                (
-                    "tool_context",
-                    PropertySchema::new(Kind::Object, "Strings that are sent to tools, by header name.")
-                        .nullable(),
-                ),
+                ("tool_context", object("Strings that are sent to tools, by header name.").nullable()),
             ],
             srn_type: "session",
             // The read-only fields that REST responses add to the properties.

@@ -40,9 +40,39 @@ pub(crate) mod workflow;
 
 use crate::findings::Findings;
 use crate::node::{GAP, Node};
-use formwork_core_model::{ErrorCode, Json, Path};
+use formwork_core_model::{ErrorCode, Json, Kind, Path, PropertySchema};
 use formwork_store_core::UniqueKey;
 use serde_json::json;
+
+/// A property of the kind `String`.
+fn text(doc: &'static str) -> PropertySchema {
+    PropertySchema::new(Kind::String, doc)
+}
+
+/// A property of the kind `Integer`.
+fn integer(doc: &'static str) -> PropertySchema {
+    PropertySchema::new(Kind::Integer, doc)
+}
+
+/// A property of the kind `Number`.
+fn number(doc: &'static str) -> PropertySchema {
+    PropertySchema::new(Kind::Number, doc)
+}
+
+/// A property of the kind `Boolean`.
+fn boolean(doc: &'static str) -> PropertySchema {
+    PropertySchema::new(Kind::Boolean, doc)
+}
+
+/// A property of the kind `Object`.
+fn object(doc: &'static str) -> PropertySchema {
+    PropertySchema::new(Kind::Object, doc)
+}
+
+/// A property of the kind `Array`.
+fn array(doc: &'static str) -> PropertySchema {
+    PropertySchema::new(Kind::Array, doc)
+}
 
 /// Whether a value is a list that is not empty.
 fn has_items(value: &Json) -> bool {

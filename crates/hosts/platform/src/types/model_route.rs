@@ -7,6 +7,7 @@ use crate::node::Node;
 use crate::project;
 use crate::references::{self, Reference};
 use crate::route::{RestRoute, UpdateMode};
+use crate::types::{array, text};
 use formwork_core_model::{ErrorCode, Json, Kind, Path, PropertySchema};
 use formwork_store_core::UniqueKey;
 use serde_json::json;
@@ -54,11 +55,10 @@ impl PlatformType for ModelRoute {
             id_prefix: "route",
             doc: "Models to try one after the other.",
             properties: vec![
-                ("name", PropertySchema::new(Kind::String, "Its name, which must be unique.").required()),
+                ("name", text("Its name, which must be unique.").required()),
                 (
                     "targets",
-                    PropertySchema::new(
-                        Kind::Array,
+                    array(
                         "The models in order: `ai_provider_id`, `model`, `timeout_seconds`, `max_retries`.",
                     )
                     .required()
@@ -66,7 +66,7 @@ impl PlatformType for ModelRoute {
                 ),
                 (
                     "retry_on",
-                    PropertySchema::new(Kind::Array, "The failures after which the next one is tried.")
+                    array("The failures after which the next one is tried.")
                         .default(json!(RETRY_ON))
                         .shaped(super::texts()),
                 ),

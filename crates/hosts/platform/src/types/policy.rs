@@ -5,6 +5,7 @@ use crate::findings::Findings;
 use crate::node::Node;
 use crate::policy_document;
 use crate::route::{RestRoute, UpdateMode};
+use crate::types::object;
 use formwork_core_model::{ErrorCode, Kind, Path, PropertySchema};
 use serde_json::json;
 
@@ -44,7 +45,7 @@ impl PlatformType for Policy {
                 ("description", text("Its purpose.")),
                 (
                     "document",
-                    PropertySchema::new(Kind::Object, "The statements: `{\"statement\": [{\"effect\", \"action\", \"resource\", \"condition\"}]}`.")
+                    object("The statements: `{\"statement\": [{\"effect\", \"action\", \"resource\", \"condition\"}]}`.")
                         .required()
                         .shaped(json!({
                             "required": ["statement"],

@@ -4,8 +4,9 @@ use crate::definition::{Definition, PlatformType};
 use crate::findings::{Findings, Refusal};
 use crate::node::Node;
 use crate::route::{RestRoute, UpdateMode};
+use crate::types::{number, text};
 use crate::view::iso;
-use formwork_core_model::{ErrorCode, ImmutableRule, Json, Kind, Path, PropertySchema, Timestamp};
+use formwork_core_model::{ErrorCode, ImmutableRule, Json, Path, Timestamp};
 use formwork_store_core::UniqueKey;
 use serde_json::{Map, json};
 
@@ -41,7 +42,6 @@ static ROUTE: RestRoute = RestRoute {
 impl PlatformType for ProjectPrice {
     /// Describes the type: its names, properties, routes, and the objects that depend on it.
     fn define(&self) -> Definition {
-        let text = |doc: &'static str| PropertySchema::new(Kind::String, doc);
         Definition {
             title: "project price",
             noun: "Project price",
@@ -55,10 +55,7 @@ impl PlatformType for ProjectPrice {
                     text("The priced component: `input_tokens`, `output_tokens`, `request`, …").required(),
                 ),
                 ("unit", text("The unit: `token`, `request`, `gb_day`, …").required()),
-                (
-                    "unit_price",
-                    PropertySchema::new(Kind::Number, "The price of one unit, in US dollars.").required(),
-                ),
+                ("unit_price", number("The price of one unit, in US dollars.").required()),
                 ("meter_type", text("Which meter counts it.").default("llm_tokens")),
                 (EFFECTIVE_FROM, text("From when on, as a timestamp; from the deploy on if not given.")),
             ],

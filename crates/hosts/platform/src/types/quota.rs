@@ -5,7 +5,8 @@ use crate::findings::{Findings, Refusal};
 use crate::node::Node;
 use crate::references::{self, Reference};
 use crate::route::{RestRoute, UpdateMode};
-use formwork_core_model::{ErrorCode, ImmutableRule, Json, Kind, Path, PropertySchema};
+use crate::types::{number, text};
+use formwork_core_model::{ErrorCode, ImmutableRule, Json, Path};
 use formwork_store_core::UniqueKey;
 use serde_json::{Map, json};
 
@@ -37,7 +38,6 @@ static EXTRAS: [Extra; 1] = [Extra::new("current_usage", "number").never_null().
 impl PlatformType for Quota {
     /// Describes the type: its names, properties, routes, and the objects that depend on it.
     fn define(&self) -> Definition {
-        let text = |doc: &'static str| PropertySchema::new(Kind::String, doc);
         Definition {
             title: "quota",
             noun: "Quota",
@@ -56,7 +56,7 @@ impl PlatformType for Quota {
                 ),
                 ("metric", text("The metric.").one_of(METRICS).required().create_only()),
                 ("window", text("Over which time.").one_of(WINDOWS).required().create_only()),
-                ("limit", PropertySchema::new(Kind::Number, "The limit.").required()),
+                ("limit", number("The limit.").required()),
                 (
                     "mode",
                     text("Whether usage beyond it is rejected or only reported.")

@@ -2,7 +2,8 @@
 
 use crate::definition::{Definition, DependentRule, Dependents, Extra, PlatformType};
 use crate::route::{DeleteStatus, RestRoute, UpdateMode};
-use formwork_core_model::{ErrorCode, Json, Kind, PropertySchema};
+use crate::types::text;
+use formwork_core_model::{ErrorCode, Json};
 
 pub(crate) struct Secret;
 
@@ -44,8 +45,8 @@ impl PlatformType for Secret {
             id_prefix: "sec",
             doc: "An encrypted value that tools and AI providers use. It cannot be read back.",
             properties: vec![
-                ("name", PropertySchema::new(Kind::String, "Its name, which need not be unique.").required()),
-                ("value", PropertySchema::new(Kind::String, "The value itself.").required().write_only()),
+                ("name", text("Its name, which need not be unique.").required()),
+                ("value", text("The value itself.").required().write_only()),
             ],
             srn_type: "secret",
             dependents: &DEPENDENTS,

@@ -3,7 +3,8 @@
 use super::reported::{self, purge};
 use crate::definition::{Act, Definition, Extra, PlatformType, WriteContext};
 use crate::marks::PURGED;
-use formwork_core_model::{Json, Kind, ProjectId, PropertySchema};
+use crate::types::{array, object, text};
+use formwork_core_model::{Json, ProjectId};
 use formwork_store_core::{DomainError, DomainTx, Link};
 use serde_json::Map;
 
@@ -24,7 +25,6 @@ static EXTRAS: [Extra; 6] = [
 impl PlatformType for Trace {
     /// Describes the type: its names, properties, routes, and the objects that depend on it.
     fn define(&self) -> Definition {
-        let text = |doc: &'static str| PropertySchema::new(Kind::String, doc);
         Definition {
             title: "trace",
             noun: "Trace",
@@ -34,9 +34,9 @@ impl PlatformType for Trace {
                 ("agent_id", text("The agent.").required().refers_to("agent")),
                 ("parent_trace_id", text("The trace it was called from.").nullable().refers_to("trace")),
                 ("root_trace_id", text("The trace that all began with.").nullable().refers_to("trace")),
-                ("steps", PropertySchema::new(Kind::Array, "The steps, in order.").nullable()),
-                ("error", PropertySchema::new(Kind::Object, "Why its generation failed.").nullable()),
-                ("metadata", PropertySchema::new(Kind::Object, "Anything else about it.").nullable()),
+                ("steps", array("The steps, in order.").nullable()),
+                ("error", object("Why its generation failed.").nullable()),
+                ("metadata", object("Anything else about it.").nullable()),
             ],
             srn_type: "trace",
             // The read-only fields that REST responses add to the properties.

@@ -13,7 +13,8 @@ use crate::pause;
 use crate::references::{self, Reference};
 use crate::route::{ActionBody, RestAction, RestRoute, UpdateMode};
 use crate::signing;
-use formwork_core_model::{ErrorCode, ImmutableRule, Json, Kind, Path, ProjectId, PropertySchema};
+use crate::types::{boolean, object, text};
+use formwork_core_model::{ErrorCode, ImmutableRule, Json, Path, ProjectId, PropertySchema};
 use formwork_store_core::{DomainError, DomainTx, StoredObject, UniqueKey};
 use serde_json::json;
 
@@ -200,7 +201,6 @@ impl PlatformType for Trigger {
 }
 
 fn properties() -> Vec<(&'static str, PropertySchema)> {
-    let text = |doc: &'static str| PropertySchema::new(Kind::String, doc);
     vec![
         ("name", text("Its name, which must be unique.").required()),
         ("description", text("Its purpose.").nullable()),
@@ -227,10 +227,10 @@ fn properties() -> Vec<(&'static str, PropertySchema)> {
                 .refers_to("eval"),
         ),
         ("action", text("For tools: which of their actions.").nullable()),
-        ("input", PropertySchema::new(Kind::Object, "The input of every firing.").nullable()),
+        ("input", object("The input of every firing.").nullable()),
         ("cron", text("For `schedule`: five fields, in UTC.").nullable()),
         ("event_pattern", text("For `event`: `*`, `agents.*`, or an exact name.").nullable()),
-        ("active", PropertySchema::new(Kind::Boolean, "Whether it fires.").default(true)),
+        ("active", boolean("Whether it fires.").default(true)),
         ("policy_id", text("The most that its firings may do.").nullable().refers_to("policy")),
     ]
 }

@@ -7,8 +7,9 @@ use crate::automation::{
 use crate::definition::{Act, Definition, Extra, PlatformType};
 use crate::marks::{copy_link, copy_links};
 use crate::route::{ActionField, RestRoute};
+use crate::types::{object, text};
 use crate::view::representation;
-use formwork_core_model::{Json, Kind, PropertySchema};
+use formwork_core_model::{Json, Kind};
 use formwork_store_core::{DomainError, DomainTx, Link, StoredObject};
 use serde_json::Map;
 
@@ -48,7 +49,6 @@ static ROUTE: RestRoute = RestRoute {
 impl PlatformType for TriggerFiring {
     /// Describes the type: its names, properties, routes, and the objects that depend on it.
     fn define(&self) -> Definition {
-        let text = |doc: &'static str| PropertySchema::new(Kind::String, doc);
         Definition {
             title: "trigger firing",
             noun: "Trigger firing",
@@ -68,7 +68,7 @@ impl PlatformType for TriggerFiring {
                         .one_of(&["pending", "running", "succeeded", "failed"])
                         .default("pending"),
                 ),
-                ("input", PropertySchema::new(Kind::Object, "The input for its target.").nullable()),
+                ("input", object("The input for its target.").nullable()),
                 ("fired_by", text("Who fired it.").nullable()),
             ],
             srn_type: "trigger",

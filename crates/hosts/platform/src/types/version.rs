@@ -7,9 +7,10 @@ use crate::document::{Document, VERSION};
 use crate::draft::{self, WriteInput};
 use crate::properties::Completeness;
 use crate::route::{RestAction, RestParent, RestRoute};
+use crate::types::{integer, object, text};
 use crate::versions::{CREATED_BY, PROPERTIES, entry_of};
 use crate::view::representation;
-use formwork_core_model::{ActorId, Json, Kind, PropertySchema};
+use formwork_core_model::{ActorId, Json};
 use formwork_secret::Secret;
 use formwork_store_core::{DomainError, DomainTx, StoredObject};
 use serde_json::Map;
@@ -146,15 +147,11 @@ impl PlatformType for Versions {
             id_prefix: self.id_prefix,
             doc: "The content after a write that changed it, and its author.",
             properties: vec![
-                (
-                    self.of[0],
-                    PropertySchema::new(Kind::String, "The object that it is a version of.")
-                        .refers_to(parent),
-                ),
-                (VERSION, PropertySchema::new(Kind::Integer, "Its number, from 1.")),
-                (LABEL, PropertySchema::new(Kind::String, "The label that its author gave it.").nullable()),
-                (CREATED_BY, PropertySchema::new(Kind::String, "Who wrote it.")),
-                (PROPERTIES, PropertySchema::new(Kind::Object, "The written content.")),
+                (self.of[0], text("The object that it is a version of.").refers_to(parent)),
+                (VERSION, integer("Its number, from 1.")),
+                (LABEL, text("The label that its author gave it.").nullable()),
+                (CREATED_BY, text("Who wrote it.")),
+                (PROPERTIES, object("The written content.")),
             ],
             srn_type: self.srn_type,
             // The read-only fields that responses add. Only an agent's version has `eval_run_id`.

@@ -8,7 +8,8 @@ use crate::node::Node;
 use crate::pause;
 use crate::route::{RestAction, RestRoute, UpdateMode};
 use crate::signing;
-use formwork_core_model::{ErrorCode, Json, Kind, Path, PropertySchema};
+use crate::types::{array, boolean, text};
+use formwork_core_model::{ErrorCode, Json, Path, PropertySchema};
 use formwork_store_core::{DomainError, DomainTx, StoredObject};
 use serde_json::json;
 
@@ -47,7 +48,6 @@ static EXTRAS: [Extra; 2] = [
 impl PlatformType for Webhook {
     /// Describes the type: its names, properties, routes, and the objects that depend on it.
     fn define(&self) -> Definition {
-        let text = |doc: &'static str| PropertySchema::new(Kind::String, doc);
         Definition {
             title: "webhook",
             noun: "Webhook",
@@ -59,9 +59,7 @@ impl PlatformType for Webhook {
                 ("url", text("Where events are sent.").required()),
                 (
                     "events",
-                    PropertySchema::new(Kind::Array, "Which events: `*`, `agents.*`, or exact names.")
-                        .required()
-                        .shaped(super::texts()),
+                    array("Which events: `*`, `agents.*`, or exact names.").required().shaped(super::texts()),
                 ),
                 (
                     "format",
@@ -80,8 +78,8 @@ impl PlatformType for Webhook {
 
     /// Adds `active` and `policy_id`, which the REST API accepts and templates cannot declare.
     fn rest_properties(&self) -> Vec<(&'static str, PropertySchema)> {
-        let active = PropertySchema::new(Kind::Boolean, "Whether events are sent.").default(true);
-        let policy = PropertySchema::new(Kind::String, "The policy that filters its events.");
+        let active = boolean("Whether events are sent.").default(true);
+        let policy = text("The policy that filters its events.");
         vec![("active", active), ("policy_id", policy.nullable().refers_to("policy"))]
     }
 

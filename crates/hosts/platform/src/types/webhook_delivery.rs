@@ -6,6 +6,7 @@ use crate::definition::{Act, Definition, Extra, Filter, PlatformType};
 use crate::findings::Refusal;
 use crate::marks::copy_links;
 use crate::route::{RestAction, RestRoute};
+use crate::types::object;
 use crate::view::representation;
 use formwork_core_model::{Json, Kind, PropertySchema};
 use formwork_store_core::{DomainError, DomainTx, Link, StoredObject};
@@ -46,7 +47,7 @@ impl PlatformType for WebhookDelivery {
             properties: vec![
                 ("webhook_id", text("The webhook.").refers_to("webhook")),
                 ("event_type", text("The name of the event.")),
-                ("payload", PropertySchema::new(Kind::Object, "The body that is sent.").required()),
+                ("payload", object("The body that is sent.").required()),
             ],
             srn_type: "webhook",
             // The read-only fields that REST responses add to the properties.

@@ -12,10 +12,9 @@ use crate::node::Node;
 use crate::rewrite::rewrite;
 use crate::route::{RestRoute, UpdateMode};
 use crate::tags;
+use crate::types::{integer, object, text};
 use chunks::{ChunkConfig, Strategy};
-use formwork_core_model::{
-    ErrorCode, ImmutableRule, InstanceKey, Json, Kind, Path, ProjectId, PropertySchema,
-};
+use formwork_core_model::{ErrorCode, ImmutableRule, InstanceKey, Json, Path, ProjectId};
 use formwork_secret::Secret;
 use formwork_store_core::{DomainError, DomainTx, Link, ListQuery, NewObject};
 use ingested::Ingestion;
@@ -79,7 +78,6 @@ fn state(system: &Map<String, Json>) -> Ingestion {
 impl PlatformType for Document {
     /// Describes the type: its names, properties, routes, and the objects that depend on it.
     fn define(&self) -> Definition {
-        let text = |doc: &'static str| PropertySchema::new(Kind::String, doc);
         Definition {
             title: "document",
             noun: "Document",
@@ -90,7 +88,7 @@ impl PlatformType for Document {
                 ("path", text("Its path among the project's files; unique.").nullable()),
                 ("filename", text("The name of the backing file; cannot change.").nullable().create_only()),
                 ("title", text("Its name.").nullable()),
-                ("metadata", PropertySchema::new(Kind::Object, "Anything else about it.").nullable()),
+                ("metadata", object("Anything else about it.").nullable()),
                 ("tags", tags::property()),
                 (
                     "chunk_strategy",
@@ -98,15 +96,10 @@ impl PlatformType for Document {
                         .one_of(&["page", "whole", "size"])
                         .default("whole"),
                 ),
-                (
-                    "chunk_size",
-                    PropertySchema::new(Kind::Integer, "Characters per chunk, for `size`.")
-                        .default(DEFAULT_SIZE),
-                ),
+                ("chunk_size", integer("Characters per chunk, for `size`.").default(DEFAULT_SIZE)),
                 (
                     "chunk_overlap",
-                    PropertySchema::new(Kind::Integer, "Characters that a chunk shares with the one before.")
-                        .default(DEFAULT_OVERLAP),
+                    integer("Characters that a chunk shares with the one before.").default(DEFAULT_OVERLAP),
                 ),
             ],
             // A path belongs to one document at a time, so the old one must go before the new one

@@ -9,7 +9,8 @@ use crate::findings::{Findings, Refusal};
 use crate::node::Node;
 use crate::references::{self, Reference};
 use crate::route::{RestRoute, UpdateMode};
-use formwork_core_model::{ErrorCode, Json, Kind, Path, ProjectId, PropertySchema};
+use crate::types::{array, number, text};
+use formwork_core_model::{ErrorCode, Json, Path, ProjectId};
 use formwork_store_core::{DomainError, DomainTx, UniqueKey};
 
 pub(crate) use result::EvalResult;
@@ -37,7 +38,6 @@ static DEPENDENTS: [Dependents; 1] = [Dependents::cascading("eval_run", &["eval_
 impl PlatformType for Eval {
     /// Describes the type: its names, properties, routes, and the objects that depend on it.
     fn define(&self) -> Definition {
-        let text = |doc: &'static str| PropertySchema::new(Kind::String, doc);
         Definition {
             title: "eval",
             noun: "Eval",
@@ -49,17 +49,12 @@ impl PlatformType for Eval {
                 ("dataset_id", text("The cases.").required().refers_to("dataset")),
                 (
                     "scorers",
-                    PropertySchema::new(Kind::Array, "The scorers: objects with a `type`.")
-                        .required()
-                        .shaped(super::objects(&["type"])),
+                    array("The scorers: objects with a `type`.").required().shaped(super::objects(&["type"])),
                 ),
                 (
                     "pass_threshold",
-                    PropertySchema::new(
-                        Kind::Number,
-                        "The share of cases that must pass, from 0 to 1; without it nothing is demanded.",
-                    )
-                    .nullable(),
+                    number("The share of cases that must pass, from 0 to 1; without it nothing is demanded.")
+                        .nullable(),
                 ),
             ],
             srn_type: "eval",

@@ -8,6 +8,7 @@ use crate::definition::{
 use crate::document::{Document, VERSION};
 use crate::findings::Refusal;
 use crate::route::{RelatedList, RestAction, RestParent, RestRoute};
+use crate::types::text;
 use crate::versions::find_version;
 use formwork_core_model::{ErrorCode, Json, Kind, ProjectId, PropertySchema};
 use formwork_store_core::{DomainError, DomainTx, ListQuery, StoredObject};
@@ -73,10 +74,7 @@ impl PlatformType for EvalRun {
             id_prefix: "evrun",
             doc: "One run of an eval.",
             properties: vec![
-                (
-                    "eval_id",
-                    PropertySchema::new(Kind::String, "The eval to run.").required().refers_to("eval"),
-                ),
+                ("eval_id", text("The eval to run.").required().refers_to("eval")),
                 (
                     PINNED,
                     optional(

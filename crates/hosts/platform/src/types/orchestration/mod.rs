@@ -10,6 +10,7 @@ use crate::findings::Findings;
 use crate::node::Node;
 use crate::references::{self, Reference};
 use crate::route::{RestRoute, UpdateMode};
+use crate::types::text;
 use crate::types::version;
 use formwork_core_model::{ErrorCode, Json, Kind, Path, PropertySchema};
 use formwork_json_schema::JsonSchema;
@@ -44,7 +45,6 @@ static DEPENDENTS: [Dependents; 1] = [Dependents::cascading("orchestration_run",
 impl PlatformType for Orchestration {
     /// Describes the type: its names, properties, routes, and the objects that depend on it.
     fn define(&self) -> Definition {
-        let text = |doc: &'static str| PropertySchema::new(Kind::String, doc);
         let list = |doc: &'static str| PropertySchema::new(Kind::Array, doc).required();
         let object = |doc: &'static str| PropertySchema::new(Kind::Object, doc).nullable();
         Definition {

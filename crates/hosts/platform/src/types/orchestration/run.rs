@@ -10,6 +10,7 @@ use crate::marks::{UNFINISHED_RUN, mark};
 use crate::node::Node;
 use crate::route::{RestAction, RestRoute};
 use crate::types::session::context_credentials;
+use crate::types::{boolean, text};
 use formwork_core_model::{ErrorCode, Json, Kind, Path, PropertySchema};
 use formwork_store_core::{DomainError, DomainTx, Link, StoredObject};
 use serde_json::Map;
@@ -66,22 +67,10 @@ impl PlatformType for OrchestrationRun {
             id_prefix: "orch_run",
             doc: "One run of an orchestration.",
             properties: vec![
-                (
-                    "orchestration_id",
-                    PropertySchema::new(Kind::String, "The orchestration to run.")
-                        .required()
-                        .refers_to("orchestration"),
-                ),
+                ("orchestration_id", text("The orchestration to run.").required().refers_to("orchestration")),
                 ("input", object("Its input.")),
                 ("tool_context", object("Strings that are sent to tools, by header name.")),
-                (
-                    "wait",
-                    PropertySchema::new(
-                        Kind::Boolean,
-                        "Whether to answer only when the run ends or needs input.",
-                    )
-                    .nullable(),
-                ),
+                ("wait", boolean("Whether to answer only when the run ends or needs input.").nullable()),
             ],
             srn_type: "orchestration",
             dependents: &[crate::definition::Dependents {

@@ -13,9 +13,10 @@ use crate::properties::Completeness;
 use crate::rewrite::rewrite;
 use crate::route::{ActionBody, RestAction, RestRoute, UpdateMode};
 use crate::tags;
+use crate::types::{boolean, integer, object, text};
 use crate::view::iso;
 use formwork_core_model::setting_names::has_credential_word;
-use formwork_core_model::{ErrorCode, ImmutableRule, Json, Kind, Path, PropertySchema, Timestamp};
+use formwork_core_model::{ErrorCode, ImmutableRule, Json, Path, PropertySchema, Timestamp};
 use formwork_store_core::{DomainError, DomainTx, Link, ListQuery, StoredObject};
 use serde_json::{Map, json};
 
@@ -77,7 +78,6 @@ static EXTRAS: [Extra; 5] = [
 impl PlatformType for Session {
     /// Describes the type: its names, properties, routes, and the objects that depend on it.
     fn define(&self) -> Definition {
-        let text = |doc: &'static str| PropertySchema::new(Kind::String, doc);
         Definition {
             title: "session",
             noun: "Session",
@@ -93,24 +93,12 @@ impl PlatformType for Session {
                         .refers_to("actor")
                         .create_only(),
                 ),
-                (
-                    "auto_generate",
-                    PropertySchema::new(Kind::Boolean, "Whether each message is answered by itself.")
-                        .default(false),
-                ),
+                ("auto_generate", boolean("Whether each message is answered by itself.").default(false)),
                 (
                     "inactivity_ttl_seconds",
-                    PropertySchema::new(
-                        Kind::Integer,
-                        "After how long without a message it expires; 0 is never.",
-                    )
-                    .default(0),
+                    integer("After how long without a message it expires; 0 is never.").default(0),
                 ),
-                (
-                    "tool_context",
-                    PropertySchema::new(Kind::Object, "Strings that are sent to tools, by header name.")
-                        .nullable(),
-                ),
+                ("tool_context", object("Strings that are sent to tools, by header name.").nullable()),
             ],
             // An agent can allow an actor one open session only, so the old one must go before the
             // new one can be.
@@ -129,17 +117,9 @@ impl PlatformType for Session {
     /// Adds the properties that the REST API accepts and templates cannot declare.
     fn rest_properties(&self) -> Vec<(&'static str, PropertySchema)> {
         vec![
-            (
-                "status",
-                PropertySchema::new(Kind::String, "Whether it accepts messages.")
-                    .one_of(&["open", "closed"])
-                    .default("open"),
-            ),
+            ("status", text("Whether it accepts messages.").one_of(&["open", "closed"]).default("open")),
             ("tags", tags::property()),
-            (
-                "message_delay_seconds",
-                PropertySchema::new(Kind::Integer, "How long to wait for further messages.").nullable(),
-            ),
+            ("message_delay_seconds", integer("How long to wait for further messages.").nullable()),
         ]
     }
 

@@ -7,7 +7,8 @@ use crate::findings::{Findings, Refusal};
 use crate::ids::new_id;
 use crate::properties::Completeness;
 use crate::route::{RestParent, RestRoute};
-use formwork_core_model::{ErrorCode, Json, Kind, Path, PropertySchema};
+use crate::types::text;
+use formwork_core_model::{ErrorCode, Json, Path};
 use formwork_store_core::{DomainError, DomainTx, StoredObject};
 use serde::Serialize;
 use serde_json::{Map, json};
@@ -89,7 +90,6 @@ static ROUTE: RestRoute = RestRoute {
 impl PlatformType for TaskTransition {
     /// Describes the type: its names, properties, routes, and the objects that depend on it.
     fn define(&self) -> Definition {
-        let text = |doc: &'static str| PropertySchema::new(Kind::String, doc);
         Definition {
             title: "task transition",
             noun: "Task transition",

@@ -29,7 +29,8 @@ use crate::findings::{Findings, Refusal};
 use crate::node::Node;
 use crate::route::{ActionBody, RestAction, RestRoute, UpdateMode};
 use crate::types::queued;
-use formwork_core_model::{ErrorCode, Json, Kind, Path, PropertySchema};
+use crate::types::{object, text};
+use formwork_core_model::{ErrorCode, Json, Path};
 use formwork_store_core::{DomainError, DomainTx, Link};
 use serde_json::{Map, json};
 
@@ -84,7 +85,6 @@ static EXTRAS: [Extra; 10] = [
 impl PlatformType for Task {
     /// Describes the type: its names, properties, routes, and the objects that depend on it.
     fn define(&self) -> Definition {
-        let text = |doc: &'static str| PropertySchema::new(Kind::String, doc);
         Definition {
             title: "task",
             noun: "Task",
@@ -98,11 +98,7 @@ impl PlatformType for Task {
                 ("name", text("Its name.").nullable()),
                 ("title", text("Another name for `name`.").nullable()),
                 ("assignee", text("Who is to see to it.").nullable()),
-                (
-                    "payload",
-                    PropertySchema::new(Kind::Object, "The task's data, which guards read; at most 64 KiB.")
-                        .default(json!({})),
-                ),
+                ("payload", object("The task's data, which guards read; at most 64 KiB.").default(json!({}))),
             ],
             srn_type: "task",
             dependents: &DEPENDENTS,

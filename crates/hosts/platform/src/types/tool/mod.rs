@@ -12,6 +12,7 @@ use crate::node::Node;
 use crate::not_running::is_absent_action;
 use crate::references::{self, Reference};
 use crate::route::{RestRoute, UpdateMode};
+use crate::types::text;
 use formwork_core_model::{ErrorCode, Json, Kind, Path, ProjectId, PropertySchema};
 use formwork_store_core::{DomainError, DomainTx};
 use heck::ToKebabCase as _;
@@ -70,12 +71,9 @@ impl PlatformType for Tool {
             id_prefix: "tool",
             doc: "Something that an agent can call.",
             properties: vec![
-                ("name", PropertySchema::new(Kind::String, "The name that the model sees.").required()),
-                ("type", PropertySchema::new(Kind::String, "How it is executed.").nullable().default("http")),
-                (
-                    "description",
-                    PropertySchema::new(Kind::String, "The description that the model sees.").nullable(),
-                ),
+                ("name", text("The name that the model sees.").required()),
+                ("type", text("How it is executed.").nullable().default("http")),
+                ("description", text("The description that the model sees.").nullable()),
                 ("parameters", object("The JSON Schema of its arguments.")),
                 ("execute", object("The HTTP request of an `http` tool.")),
                 ("mcp", object("The server of an `mcp` tool.")),

@@ -11,6 +11,7 @@ use crate::node::Node;
 use crate::references::{self, Reference};
 use crate::route::{RestRoute, UpdateMode};
 use crate::types::version;
+use crate::types::{object, text};
 use formwork_core_model::{ErrorCode, Json, Kind, PropertySchema};
 use formwork_store_core::UniqueKey;
 
@@ -44,7 +45,6 @@ static EXTRAS: [Extra; 1] =
 impl PlatformType for Workflow {
     /// Describes the type: its names, properties, routes, and the objects that depend on it.
     fn define(&self) -> Definition {
-        let text = |doc: &'static str| PropertySchema::new(Kind::String, doc);
         let list = |doc: &'static str| PropertySchema::new(Kind::Array, doc).required();
         Definition {
             title: "workflow",
@@ -64,10 +64,7 @@ impl PlatformType for Workflow {
                     list("The ways: `name`, `from`, `to`, `guard`, `requires_approval`.")
                         .shaped(super::objects(&["name"])),
                 ),
-                (
-                    "payload_schema",
-                    PropertySchema::new(Kind::Object, "The JSON Schema of a task's payload.").nullable(),
-                ),
+                ("payload_schema", object("The JSON Schema of a task's payload.").nullable()),
             ],
             srn_type: "workflow",
             dependents: &DEPENDENTS,
