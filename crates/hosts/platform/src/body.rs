@@ -6,7 +6,7 @@ use crate::findings::{Findings, Refusal};
 use crate::node::Node;
 use crate::properties::{Completeness, check_properties};
 use crate::redaction::without_secrets;
-use formwork_core_model::{ErrorCode, Json, ProjectId};
+use formwork_core_model::{Json, ProjectId};
 use serde_json::{Map, json};
 
 const PROJECT: &str = "project_id";
@@ -23,7 +23,7 @@ pub(crate) fn of_create(entry: &TypeEntry, home: Option<&ProjectId>, body: Json)
         && named.as_str() != Some(home.as_str())
     {
         let message = "`project_id` must be the id of the project of the request";
-        return Err(Refusal::new(ErrorCode::ValidationFailed, message));
+        return Err(Refusal::invalid(message));
     }
     entry.kind().rewrite_body(&mut members)?;
     let body = Json::Object(members);

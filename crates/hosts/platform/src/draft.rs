@@ -380,7 +380,7 @@ impl<'a> Draft<'a> {
         let exposed = secrets.iter().find(|path| top_level(path).is_some_and(|name| public.contains(&name)));
         if let Some(path) = exposed {
             let message = format!("`{path}` cannot be secret: it is a key that others see");
-            return Err(Refusal::new(ErrorCode::ValidationFailed, message));
+            return Err(Refusal::invalid(message));
         }
         secrets.extend(entry.secret_places(Node::Plain(properties.expose())));
         let secrets = effective(properties.expose(), secrets);

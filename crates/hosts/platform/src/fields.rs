@@ -1,7 +1,7 @@
 //! Refuses a request body whose fields are unknown or missing, by name.
 
 use crate::findings::Refusal;
-use formwork_core_model::{ErrorCode, Json};
+use formwork_core_model::Json;
 use serde_json::{Map, json};
 
 /// The members of a body, which must be an object.
@@ -11,7 +11,7 @@ use serde_json::{Map, json};
 pub(crate) fn members(body: Json) -> Result<Map<String, Json>, Refusal> {
     match body {
         Json::Object(members) => Ok(members),
-        _ => Err(Refusal::new(ErrorCode::ValidationFailed, "The request body must be a JSON object")),
+        _ => Err(Refusal::invalid("The request body must be a JSON object")),
     }
 }
 
@@ -44,5 +44,5 @@ pub(crate) fn refuse_fields(unknown: &[&str], missing: &[&str]) -> Result<(), Re
             facts.insert(name.to_owned(), json!(fields));
         }
     }
-    Err(Refusal::new(ErrorCode::ValidationFailed, message).meta(Json::Object(facts)))
+    Err(Refusal::invalid(message).meta(Json::Object(facts)))
 }

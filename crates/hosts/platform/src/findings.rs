@@ -13,6 +13,11 @@ pub(crate) struct Refusal {
 }
 
 impl Refusal {
+    /// The refusal of an invalid request.
+    pub(crate) fn invalid(message: impl Into<String>) -> Self {
+        Self::new(ErrorCode::ValidationFailed, message)
+    }
+
     pub(crate) fn new(code: ErrorCode, message: impl Into<String>) -> Self {
         Self { code, message: message.into(), meta: None }
     }

@@ -266,7 +266,7 @@ fn refused(operation: Operation, code: OperationErrorCode, refusal: Refusal) -> 
 
 fn unknown_type(operation: Operation, type_name: &TypeName) -> ProgressResult {
     let message = format!("The platform has no type `{type_name}`");
-    let refusal = Refusal::new(ErrorCode::ValidationFailed, message);
+    let refusal = Refusal::invalid(message);
     refused(operation, OperationErrorCode::InvalidRequest, refusal)
 }
 

@@ -86,7 +86,7 @@ pub(crate) const fn actions([show, replace, merge]: [&'static str; 3]) -> [RestA
 pub(crate) fn act(tx: &mut dyn DomainTx, act: &Act<'_>) -> Result<Json, DomainError> {
     let stored = masked_tags(&Document::from_object(&act.object)?);
     if act.body.keys().any(|name| !is_name(name)) {
-        return Err(Refusal::new(ErrorCode::ValidationFailed, name_rule()).into());
+        return Err(Refusal::invalid(name_rule()).into());
     }
     let tags = match method(act) {
         Some(ActionMethod::Put) => act.body.clone(),

@@ -370,7 +370,7 @@ pub(crate) trait PlatformType: Send + Sync + 'static {
     /// A refusal of a value that makes no sense.
     fn parse_filter(&self, name: &str, value: &str) -> Result<Filter, Refusal> {
         let _ = value;
-        Err(Refusal::new(ErrorCode::ValidationFailed, format!("Unknown query parameter(s): {name}")))
+        Err(Refusal::invalid(format!("Unknown query parameter(s): {name}")))
     }
 
     /// Adds the fields of a REST response that are computed from the properties, whose secrets are masked. Each must

@@ -12,7 +12,7 @@ use crate::rest::{
     handlers::{find_permitted, served},
 };
 use crate::route::{ActionBody, ActionField, RestAction};
-use formwork_core_model::{ErrorCode, Json, ProjectId, TypeName};
+use formwork_core_model::{Json, ProjectId, TypeName};
 use formwork_store_core::DomainJob;
 use futures_util::future::BoxFuture;
 use serde_json::Map;
@@ -77,7 +77,7 @@ fn members(takes: ActionBody, body: Json) -> Result<Map<String, Json>, Refusal> 
         ActionBody::Texts => {
             let wrong = members.iter().find(|(_, value)| !value.is_string() && !value.is_null());
             return match wrong {
-                Some((name, _)) => Err(invalid(format!("`{name}` must be a string"))),
+                Some((name, _)) => Err(Refusal::invalid(format!("`{name}` must be a string"))),
                 None => Ok(members),
             };
         }
@@ -91,12 +91,8 @@ fn members(takes: ActionBody, body: Json) -> Result<Map<String, Json>, Refusal> 
     fields::refuse_missing(&missing)?;
     for field in fields.iter().filter(given) {
         if !is_kind(Node::Plain(&members[field.name]), field.kind) {
-            return Err(invalid(format!("`{}` must be {}", field.name, field.kind.in_words())));
+            return Err(Refusal::invalid(format!("`{}` must be {}", field.name, field.kind.in_words())));
         }
     }
     Ok(members)
-}
-
-fn invalid(message: String) -> Refusal {
-    Refusal::new(ErrorCode::ValidationFailed, message)
 }

@@ -107,18 +107,17 @@ impl Platform {
 
 /// Decodes `content` from an upload's body. Returns the bytes, and the other members with `size` added.
 fn split(mut members: Map<String, Json>) -> Result<(Vec<u8>, Map<String, Json>), Refusal> {
-    let invalid = |message: String| Refusal::new(ErrorCode::ValidationFailed, message);
     if members.contains_key("size") {
-        return Err(invalid("`size` is what `content` has: leave it out".to_owned()));
+        return Err(Refusal::invalid("`size` is what `content` has: leave it out".to_owned()));
     }
     let Some(content) = members.shift_remove(CONTENT) else {
         fields::refuse_missing(&[CONTENT])?;
         return Ok((Vec::new(), members));
     };
     let bytes = content.as_str().and_then(|text| BASE64_STANDARD.decode(text).ok());
-    let bytes = bytes.ok_or_else(|| invalid(format!("`{CONTENT}` must be a string in base64")))?;
+    let bytes = bytes.ok_or_else(|| Refusal::invalid(format!("`{CONTENT}` must be a string in base64")))?;
     if bytes.len() > MOST_FILE_BYTES {
-        return Err(invalid(format!("A file can have {MOST_FILE_BYTES} bytes at most")));
+        return Err(Refusal::invalid(format!("A file can have {MOST_FILE_BYTES} bytes at most")));
     }
     members.insert("size".to_owned(), json!(bytes.len()));
     Ok((bytes, members))

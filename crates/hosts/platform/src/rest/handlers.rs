@@ -208,9 +208,7 @@ fn home(entry: &TypeEntry, project: Option<&ProjectId>) -> Result<Option<Project
         return Ok(None);
     }
     let message = "Missing required field(s): project_id";
-    let missing = || {
-        Refusal::new(ErrorCode::ValidationFailed, message).meta(json!({ "missingFields": ["project_id"] }))
-    };
+    let missing = || Refusal::invalid(message).meta(json!({ "missingFields": ["project_id"] }));
     Ok(Some(project.ok_or_else(missing)?.clone()))
 }
 

@@ -8,7 +8,7 @@ use crate::references::referrers;
 use crate::rest::{PlatformError, handlers::served};
 use crate::route::RelatedList;
 use crate::view::representation;
-use formwork_core_model::{ErrorCode, Json, Kind, ProjectId, TypeName};
+use formwork_core_model::{Json, Kind, ProjectId, TypeName};
 use formwork_store_core::{DomainError, Link, ListQuery, Page, Reader, StoreError, StoredObject};
 use futures_util::future::BoxFuture;
 use serde_json::json;
@@ -59,7 +59,7 @@ impl Platform {
             let limit = query.limit.unwrap_or(DEFAULT_LIMIT);
             if !(1..=MOST).contains(&limit) {
                 let message = format!("`limit` must be between 1 and {MOST}");
-                return Err(Refusal::new(ErrorCode::ValidationFailed, message).into());
+                return Err(Refusal::invalid(message).into());
             }
             let (projects, linked, tests) = narrowed(entry, &query)?;
             let projects = if entry.is_global() { None } else { projects };
@@ -183,7 +183,7 @@ async fn children(
         if page.total > most {
             let message =
                 format!("The tree has more than {MOST_OF_TREE} items: ask for the tree of one of its parts.");
-            return Err(Refusal::new(ErrorCode::ValidationFailed, message).into());
+            return Err(Refusal::invalid(message).into());
         }
         let is_last = page.items.is_empty() || all.len() + page.items.len() >= page.total;
         all.extend(page.items);
@@ -257,9 +257,7 @@ fn narrowed(entry: &TypeEntry, query: &RestList) -> Result<ListFilters, Refusal>
     let unknown: Vec<&str> = query.filters.iter().map(|(name, _)| name.as_str()).filter(is_unknown).collect();
     if !unknown.is_empty() {
         let message = format!("Unknown query parameter(s): {}", unknown.join(", "));
-        return Err(
-            Refusal::new(ErrorCode::ValidationFailed, message).meta(json!({ "unknownFields": unknown }))
-        );
+        return Err(Refusal::invalid(message).meta(json!({ "unknownFields": unknown })));
     }
     let mut projects = query.projects.clone();
     let mut linked = None;

@@ -34,7 +34,7 @@ impl Platform {
     ) -> Result<Vec<Json>, PlatformError> {
         if prices.len() > MOST {
             let message = format!("`prices` can hold {MOST} prices at most");
-            return Err(Refusal::new(ErrorCode::ValidationFailed, message).into());
+            return Err(Refusal::invalid(message).into());
         }
         let entry = served(&TypeName::from(TYPE))?;
         let given = prices.into_iter().map(|price| {

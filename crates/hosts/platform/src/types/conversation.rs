@@ -105,7 +105,7 @@ impl PlatformType for Conversation {
 
 /// `POST …/messages`: checks the role, actor and position, appends the message, and returns it.
 fn add(tx: &mut dyn DomainTx, act: &Act<'_>) -> Result<Json, DomainError> {
-    let invalid = |message: String| Err(Refusal::new(ErrorCode::ValidationFailed, message).into());
+    let invalid = |message: String| Err(Refusal::invalid(message).into());
     let id = &act.object.id;
     let text = |name: &str| act.body.get(name).and_then(Json::as_str);
     if act.object.doc["properties"]["status"] == "closed" {

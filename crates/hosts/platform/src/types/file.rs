@@ -122,7 +122,7 @@ impl PlatformType for File {
         {
             let message =
                 format!("The file belongs to document '{document}': change the document's path instead");
-            return Err(Refusal::new(ErrorCode::ValidationFailed, message).into());
+            return Err(Refusal::invalid(message).into());
         }
         put_path(context.system, path_of(context.after).as_deref());
         Ok(())

@@ -124,19 +124,17 @@ impl PlatformType for Guardrail {
     fn rewrite_body(&self, members: &mut Map<String, Json>) -> Result<(), Refusal> {
         let Some(document) = members.shift_remove(DOCUMENT) else { return Ok(()) };
         let Json::Object(document) = document else {
-            return Err(Refusal::new(ErrorCode::ValidationFailed, "`document` must be an object"));
+            return Err(Refusal::invalid("`document` must be an object"));
         };
         if let Some(twice) = IN_DOCUMENT.iter().find(|name| members.contains_key(**name)) {
             let message = format!("`{twice}` stands in `document`, so it cannot be given beside it");
-            return Err(Refusal::new(ErrorCode::ValidationFailed, message));
+            return Err(Refusal::invalid(message));
         }
         let unknown: Vec<&str> =
             document.keys().map(String::as_str).filter(|name| !IN_DOCUMENT.contains(name)).collect();
         if !unknown.is_empty() {
             let message = format!("Unknown field(s): document.{}", unknown.join(", document."));
-            return Err(
-                Refusal::new(ErrorCode::ValidationFailed, message).meta(json!({ "unknownFields": unknown }))
-            );
+            return Err(Refusal::invalid(message).meta(json!({ "unknownFields": unknown })));
         }
         for name in IN_DOCUMENT {
             match document.get(*name) {

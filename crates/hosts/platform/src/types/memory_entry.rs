@@ -6,7 +6,7 @@ use crate::findings::{Findings, Refusal};
 use crate::node::Node;
 use crate::route::{RestRoute, UpdateMode};
 use crate::types::{array, object, text};
-use formwork_core_model::{ErrorCode, ImmutableRule, Json, Path};
+use formwork_core_model::{ImmutableRule, Json, Path};
 
 pub(crate) struct MemoryEntry;
 
@@ -80,9 +80,8 @@ impl PlatformType for MemoryEntry {
 
     /// Parses the list's `include_invalidated` filter.
     fn parse_filter(&self, _name: &str, value: &str) -> Result<Filter, Refusal> {
-        let include: bool = value.parse().map_err(|_| {
-            Refusal::new(ErrorCode::ValidationFailed, "`include_invalidated` must be true or false")
-        })?;
+        let include: bool =
+            value.parse().map_err(|_| Refusal::invalid("`include_invalidated` must be true or false"))?;
         Ok(Filter::Test(Box::new(move |document| {
             include || document.system.get("invalidated_at").is_none_or(Json::is_null)
         })))

@@ -3,7 +3,7 @@
 
 use crate::findings::Refusal;
 use crate::project::ProjectSettings;
-use formwork_core_model::{ErrorCode, Json, ProjectId};
+use formwork_core_model::{Json, ProjectId};
 use formwork_store_core::{DomainError, DomainTx};
 
 /// Requires a source for the model: a route (the project's default if none is named), or a provider. A provider needs a
@@ -20,7 +20,7 @@ pub(super) fn admit(
     bindings: &[&str],
 ) -> Result<(), DomainError> {
     let named = |name: &str| properties.get(name).and_then(Json::as_str);
-    let refuse = |message: String| Err(Refusal::new(ErrorCode::ValidationFailed, message).into());
+    let refuse = |message: String| Err(Refusal::invalid(message).into());
     if named("model_route_id").is_some() {
         return Ok(());
     }

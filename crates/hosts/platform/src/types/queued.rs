@@ -50,7 +50,7 @@ pub(super) fn filter(name: &str, value: &str) -> Result<Filter, Refusal> {
 pub(super) fn system_filter(known: &[&'static str], name: &str, value: &str) -> Result<Filter, Refusal> {
     let Some(member) = known.iter().copied().find(|known| *known == name) else {
         let message = format!("Unknown query parameter(s): {name}");
-        return Err(Refusal::new(ErrorCode::ValidationFailed, message));
+        return Err(Refusal::invalid(message));
     };
     let wanted = json!(value);
     Ok(Filter::Test(Box::new(move |document: &Document| document.system.get(member) == Some(&wanted))))

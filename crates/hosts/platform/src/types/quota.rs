@@ -116,7 +116,7 @@ non_secret_properties: &["scope", "scope_ref", "metric", "window", "limit"],
             other => other,
         };
         let message = format!("scope_ref '{}' does not reference an {noun} in this project.", reference.to);
-        Refusal::new(ErrorCode::ValidationFailed, message)
+        Refusal::invalid(message)
     }
 
     /// Allows one quota for each scope, `scope_ref`, metric and window.

@@ -174,7 +174,7 @@ impl PlatformType for Trigger {
             }
             _ => return Ok(()),
         };
-        Err(Refusal::new(ErrorCode::ValidationFailed, message).into())
+        Err(Refusal::invalid(message).into())
     }
 
     /// Records whom the firings run as, and updates the schedule. They run as the caller who last set what the

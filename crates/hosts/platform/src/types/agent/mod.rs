@@ -232,7 +232,7 @@ fn refuse_content(tx: &mut dyn DomainTx, project: &ProjectId, properties: &Json)
     if asks && ProjectSettings::within(tx, project)?.trace_content_mode == TraceContentMode::None {
         let message =
             "trace_content_mode 'full' is not possible: the project's trace_content_mode is 'none'.";
-        return Err(Refusal::new(ErrorCode::ValidationFailed, message).into());
+        return Err(Refusal::invalid(message).into());
     }
     Ok(())
 }

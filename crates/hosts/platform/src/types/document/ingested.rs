@@ -13,7 +13,7 @@ use crate::ids::new_id;
 use crate::node::Node;
 use crate::properties::{Completeness, check_properties};
 use crate::rewrite::{clear, rewrite};
-use formwork_core_model::{ActorId, ErrorCode, Json};
+use formwork_core_model::{ActorId, Json};
 use formwork_store_core::{DomainError, DomainTx, NewObject, StoredObject, UnreadableRecord, encode_over};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, json};
@@ -213,7 +213,7 @@ pub fn finish(
         let message = format!(
             "The text would have more than {MOST_CHUNKS} chunks, or 32 MiB of them. Raise `chunk_size` or lower `chunk_overlap`"
         );
-        return Err(Refusal::new(ErrorCode::ValidationFailed, message).into());
+        return Err(Refusal::invalid(message).into());
     }
     let project =
         document.project.as_ref().ok_or_else(|| DomainError::NotFound { id: document.id.clone() })?;

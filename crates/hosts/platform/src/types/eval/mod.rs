@@ -10,7 +10,7 @@ use crate::node::Node;
 use crate::references::{self, Reference};
 use crate::route::{RestRoute, UpdateMode};
 use crate::types::{array, number, text};
-use formwork_core_model::{ErrorCode, Json, Path, ProjectId};
+use formwork_core_model::{Json, Path, ProjectId};
 use formwork_store_core::{DomainError, DomainTx, UniqueKey};
 
 pub(crate) use result::EvalResult;
@@ -84,7 +84,7 @@ impl PlatformType for Eval {
                 let field = &reference.field;
                 let message =
                     format!("{field} '{}' does not reference a {type_name} in this project.", reference.to);
-                Refusal::new(ErrorCode::ValidationFailed, message)
+                Refusal::invalid(message)
             }
             _ => usual,
         }

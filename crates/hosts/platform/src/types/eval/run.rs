@@ -121,7 +121,7 @@ impl PlatformType for EvalRun {
         let items = count(tx, context.project, named("dataset_id"))?;
         if items == 0 {
             let message = format!("Dataset '{}' has no items to run the eval on.", named("dataset_id"));
-            return Err(Refusal::new(ErrorCode::ValidationFailed, message).into());
+            return Err(Refusal::invalid(message).into());
         }
         if context.after["wait"] == true && items > MOST_AWAITED {
             return Err(invalid(format!(
@@ -151,7 +151,7 @@ impl PlatformType for EvalRun {
 }
 
 fn invalid(message: String) -> DomainError {
-    Refusal::new(ErrorCode::ValidationFailed, message).into()
+    Refusal::invalid(message).into()
 }
 
 /// The version that was asked for, else the stable one of a release, else the current one.

@@ -220,7 +220,7 @@ fn require_schema(
     let message = format!(
         "scorers.{index}: an output_schema scorer without a schema needs an agent that has an output_schema."
     );
-    Err(Refusal::new(ErrorCode::ValidationFailed, message).into())
+    Err(Refusal::invalid(message).into())
 }
 
 fn refuse_client_tool(
@@ -238,5 +238,5 @@ fn refuse_client_tool(
     let message = format!(
         "scorers.{index}.tool_id references a client tool; client tools cannot be executed server-side."
     );
-    Err(Refusal::new(ErrorCode::ValidationFailed, message).into())
+    Err(Refusal::invalid(message).into())
 }

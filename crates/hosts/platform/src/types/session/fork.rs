@@ -13,7 +13,7 @@ use crate::rewrite::rewrite;
 use crate::route::{ActionField, RelatedList};
 use crate::types::message;
 use crate::view::representation;
-use formwork_core_model::{ErrorCode, Json, Kind, Path};
+use formwork_core_model::{Json, Kind, Path};
 use formwork_secret::Secret;
 use formwork_store_core::{DomainError, DomainTx, ListQuery, StoredObject};
 use serde_json::{Map, json};
@@ -48,7 +48,7 @@ pub(super) fn fork(tx: &mut dyn DomainTx, act: &Act<'_>) -> Result<Json, DomainE
     let position = copied(act.body, total)?;
     if position > said.len() {
         let message = format!("A fork takes {MOST} messages along at most");
-        return Err(Refusal::new(ErrorCode::ValidationFailed, message).into());
+        return Err(Refusal::invalid(message).into());
     }
     let mut properties = session.properties.expose().as_object().cloned().unwrap_or_default();
     properties.insert("status".to_owned(), json!("open"));
@@ -87,16 +87,20 @@ pub(super) fn fork(tx: &mut dyn DomainTx, act: &Act<'_>) -> Result<Json, DomainE
 /// How many of the session's messages the request asks for.
 fn copied(body: &Map<String, Json>, total: usize) -> Result<usize, Refusal> {
     let given = |name: &str| body.get(name).filter(|value| !value.is_null());
-    let invalid = |message: String| Refusal::new(ErrorCode::ValidationFailed, message);
+
     match (given("position"), given("fork_at_position")) {
         (None, None) => Ok(total),
-        (Some(value), None) => whole(value)
-            .filter(|at| *at <= total)
-            .ok_or_else(|| invalid(format!("`position` must be from 0 to {total}, the number of messages"))),
-        (None, Some(value)) => whole(value).filter(|at| *at < total).map(|at| at + 1).ok_or_else(|| {
-            invalid(format!("`fork_at_position` must name one of the {total} messages, counted from 0"))
+        (Some(value), None) => whole(value).filter(|at| *at <= total).ok_or_else(|| {
+            Refusal::invalid(format!("`position` must be from 0 to {total}, the number of messages"))
         }),
-        (Some(_), Some(_)) => Err(invalid("Give `position` or `fork_at_position`, not both".to_owned())),
+        (None, Some(value)) => whole(value).filter(|at| *at < total).map(|at| at + 1).ok_or_else(|| {
+            Refusal::invalid(format!(
+                "`fork_at_position` must name one of the {total} messages, counted from 0"
+            ))
+        }),
+        (Some(_), Some(_)) => {
+            Err(Refusal::invalid("Give `position` or `fork_at_position`, not both".to_owned()))
+        }
     }
 }
 

@@ -181,7 +181,7 @@ fn resolve_alias(members: &mut Map<String, Json>, alias: &str, field: &str) -> R
         return Ok(());
     }
     let message = format!("`{alias}` is another name for `{field}`: send only one of them");
-    Err(Refusal::new(ErrorCode::ValidationFailed, message))
+    Err(Refusal::invalid(message))
 }
 
 fn check_length(properties: Node<'_>, name: &str, longest: usize, findings: &mut Findings) {
