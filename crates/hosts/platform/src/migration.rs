@@ -64,15 +64,13 @@ pub fn convert(object: &StoredObject, key: &InstanceKey, now: Timestamp) -> Opti
     }
     let opened = document.open(key, &object.id);
     let properties = opened.properties.expose();
-    let mut links = entry.links(properties, &document.system);
-    links.sort();
-    links.dedup();
+
     Some(ObjectChange {
         id: object.id.clone(),
         expected_version: Some(object.version),
         doc: encode_over(&document, &object.doc),
         keys: entry.kind().build_unique_keys(properties),
-        links,
+        links: entry.links(properties, &document.system),
     })
 }
 

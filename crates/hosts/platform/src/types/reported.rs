@@ -11,7 +11,7 @@ use crate::rewrite::{clear, rewrite};
 use crate::route::{RelatedList, RestAction, RestRoute, UpdateMode};
 use crate::view::{iso, representation};
 use formwork_core_model::{Json, ProjectId, Timestamp};
-use formwork_store_core::{DomainError, DomainTx, Link, ListQuery};
+use formwork_store_core::{DomainError, DomainTx, Link};
 use serde_json::{Map, json};
 
 pub(super) const PURGE_GENERATION: &str = "PurgeGenerationContent";
@@ -202,13 +202,7 @@ pub(crate) fn purge_before(
     project: &ProjectId,
     before: Timestamp,
 ) -> Result<usize, DomainError> {
-    let page = tx.list(&ListQuery {
-        type_name: type_name.to_owned(),
-        projects: vec![project.clone()],
-        linked: Some(Link { field: KEPT.to_owned(), to: KEPT.to_owned() }),
-        limit: PURGED_AT_ONCE,
-        offset: 0,
-    })?;
+    let page = tx.list(&crate::marks::marked(type_name, KEPT, PURGED_AT_ONCE).in_project(project))?;
     let now = iso(tx.now()?);
     let sweep = Purge { at: &now, kind: "system", by: "retention_sweep" };
     let mut purged = 0;

@@ -230,9 +230,7 @@ fn refuse_client_tool(
     index: usize,
 ) -> Result<(), DomainError> {
     let id = scorer.get("tool_id").and_then(Json::as_str).unwrap_or_default();
-    let tool = tx.get(id)?.filter(|tool| tool.project.as_ref() == Some(project));
-    let type_name = tool.as_ref().and_then(|tool| tool.doc.pointer("/properties/type"));
-    if type_name.and_then(Json::as_str) != Some("client") {
+    if !crate::types::tool::is_client(tx, project, id)? {
         return Ok(());
     }
     let message = format!(

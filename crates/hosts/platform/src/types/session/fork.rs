@@ -119,13 +119,8 @@ fn create_session(
     let Some(entry) = act.env.catalog.entry("session") else {
         return Err(DomainError::NotFound { id: act.object.id.clone() });
     };
-    let given = WriteInput {
-        properties: Secret::new(Json::Object(properties)),
-        secret_paths,
-        kept_paths: Vec::new(),
-        completeness: Completeness::Whole,
-        actor: act.actor.clone(),
-    };
+    let given =
+        WriteInput { secret_paths, ..WriteInput::plain(properties.into(), Completeness::Whole, act.actor) };
     let id = new_id(entry.definition().id_prefix);
     Ok(draft::create(tx, act.env, entry, &id, act.object.project.as_ref(), &given)?.object)
 }

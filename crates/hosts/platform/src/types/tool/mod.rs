@@ -59,6 +59,12 @@ pub(super) fn type_of(tx: &mut dyn DomainTx, id: &str) -> Result<Option<String>,
     Ok(type_name.map(str::to_owned))
 }
 
+/// Whether `id` names a client tool of the project.
+pub(super) fn is_client(tx: &mut dyn DomainTx, project: &ProjectId, id: &str) -> Result<bool, DomainError> {
+    let tool = tx.get(id)?.filter(|tool| tool.project.as_ref() == Some(project));
+    Ok(tool.is_some_and(|tool| tool.doc["properties"]["type"] == "client"))
+}
+
 impl PlatformType for Tool {
     /// Describes the type: its names, properties, routes, and the objects that depend on it.
     fn define(&self) -> Definition {
@@ -146,9 +152,7 @@ impl PlatformType for Tool {
         properties: &Json,
     ) -> Result<(), DomainError> {
         for (step, tool_id) in pipeline::step_tools(properties) {
-            let tool = tx.get(tool_id)?.filter(|tool| tool.project.as_ref() == Some(project));
-            let type_name = tool.as_ref().and_then(|tool| tool.doc.pointer("/properties/type"));
-            if type_name.and_then(Json::as_str) == Some("client") {
+            if is_client(tx, project, tool_id)? {
                 let message = format!(
                     "Pipeline step '{step}' references a client tool; client tools cannot be executed \
                      server-side."
