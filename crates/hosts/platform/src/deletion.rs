@@ -1,6 +1,7 @@
 //! Deleting an object: which dependents block the delete, are deleted with it, or lose their reference to it. Each type
 //! declares its dependents as data.
 
+use crate::automation::queue;
 use crate::definition::{DependentRule, Dependents, Env, TypeEntry};
 use crate::document::Document;
 use crate::findings::Refusal;
@@ -58,6 +59,9 @@ pub(crate) fn delete(
     }
     // The object goes before those that it owns, because it may block their deletion as a dependent.
     tx.delete(&object.id)?;
+    if entry.definition().is_queued {
+        queue::remove(tx, &object.id)?;
+    }
     entry.kind().clean_up_after_delete(tx, object)?;
     crate::observer::deleted(tx, Env::new(key), object)?;
     delete_owned(tx, key, entry, object, force)

@@ -66,6 +66,12 @@ pub(crate) struct Definition {
     pub(crate) newest_first: bool,
     /// Whether the type's objects belong to a project or are global.
     pub(crate) scope: Scope,
+    /// The members of the system part by which its list can be filtered.
+    pub(crate) system_filters: &'static [&'static str],
+    /// Whether an object may have an entry in the queue, which is removed when the object is deleted.
+    pub(crate) is_queued: bool,
+    /// Properties that the routes take and show but templates cannot declare.
+    pub(crate) rest_properties: Vec<(&'static str, PropertySchema)>,
 }
 
 impl Definition {
@@ -91,6 +97,9 @@ impl Definition {
             versions: None,
             newest_first: false,
             scope: Scope::Project,
+            system_filters: &[],
+            is_queued: false,
+            rest_properties: Vec::new(),
         }
     }
 }
@@ -190,11 +199,6 @@ pub(crate) trait PlatformType: Send + Sync + 'static {
     /// The fields that are returned only once, in the response that creates an object over REST.
     fn list_revealed_fields(&self) -> &'static [&'static str] {
         if self.needs_signing_secret().is_some() { &[SIGNING_SECRET] } else { &[] }
-    }
-
-    /// Properties that the routes take and show but templates cannot declare.
-    fn rest_properties(&self) -> Vec<(&'static str, PropertySchema)> {
-        Vec::new()
     }
 
     /// Rewrites the body of a request into properties, where the REST API has other names or shapes for them.
@@ -374,7 +378,7 @@ pub(crate) trait PlatformType: Send + Sync + 'static {
     }
 
     /// Adds the fields of a REST response that are computed from the properties, whose secrets are masked. Each must
-    /// be listed in `list_extra_fields` too.
+    /// be listed in `extra_fields` too.
     fn add_derived_fields(&self, properties: &Json, members: &mut serde_json::Map<String, Json>) {
         let _ = (properties, members);
     }
@@ -456,7 +460,8 @@ impl TypeEntry {
         };
         let schema = Arc::new(of(properties.clone()));
         // The stored schema also has the properties that only the REST API can set.
-        properties.extend(kind.rest_properties().into_iter().map(|(name, property)| (name.into(), property)));
+        properties
+            .extend(definition.rest_properties.drain(..).map(|(name, property)| (name.into(), property)));
         if definition.versions.is_some() {
             let doc = "A label for the version that this write creates.";
             properties.insert(LABEL.into(), PropertySchema::new(Kind::String, doc).nullable());

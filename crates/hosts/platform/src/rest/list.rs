@@ -235,6 +235,11 @@ fn filter(entry: &TypeEntry, name: &str, value: &str) -> Result<Filter, Refusal>
             Ok(Filter::Linked(Link { field: name.to_owned(), to: value.to_owned() }))
         }
         Some(property) if property.kind == Kind::String => Ok(Filter::Test(equals(name, value))),
+        _ if entry.definition().system_filters.contains(&name) => {
+            let member = name.to_owned();
+            let wanted = json!(value);
+            Ok(Filter::Test(Box::new(move |document| document.system.get(&member) == Some(&wanted))))
+        }
         _ => entry.kind().parse_filter(name, value),
     }
 }

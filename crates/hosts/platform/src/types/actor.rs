@@ -7,7 +7,7 @@ use crate::node::Node;
 use crate::route::{RestRoute, UpdateMode};
 use crate::tags;
 use crate::types::text;
-use formwork_core_model::{ErrorCode, Json, Path, ProjectId, PropertySchema};
+use formwork_core_model::{ErrorCode, Json, Path, ProjectId};
 use formwork_store_core::{DomainError, DomainTx, StoredObject, UniqueKey};
 
 pub(crate) struct Actor;
@@ -66,6 +66,8 @@ impl PlatformType for Actor {
             dependents: &DEPENDENTS,
             // The external id is a unique key, so it cannot be secret.
             non_secret_properties: &["external_id"],
+            // Adds `tags`, which the REST API accepts and templates cannot declare.
+            rest_properties: vec![("tags", tags::property())],
             ..Definition::usual(&ROUTE)
         }
     }
@@ -73,11 +75,6 @@ impl PlatformType for Actor {
     /// Reads, replaces or merges the tags.
     fn run_action(&self, tx: &mut dyn DomainTx, act: Act<'_>) -> Result<Json, DomainError> {
         tags::act(tx, &act)
-    }
-
-    /// Adds `tags`, which the REST API accepts and templates cannot declare.
-    fn rest_properties(&self) -> Vec<(&'static str, PropertySchema)> {
-        vec![("tags", tags::property())]
     }
 
     /// Checks the name and the tags, and that `agent_id` and `chat_id` are not both set.

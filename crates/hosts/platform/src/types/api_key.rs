@@ -74,6 +74,7 @@ pub fn credential_lifetime(text: &str) -> Result<u64, &'static str> {
 impl PlatformType for ApiKey {
     /// Describes the type: its names, properties, routes, and the objects that depend on it.
     fn define(&self) -> Definition {
+        let fixed = |doc: &str| PropertySchema::new(Kind::String, doc).nullable().create_only();
         Definition {
             title: "API key",
             noun: "API key",
@@ -95,22 +96,21 @@ impl PlatformType for ApiKey {
             // The policy ids cannot be secret.
             // Authorisation reads them without decrypting.
             non_secret_properties: &["policy_ids"],
+            // Adds the lifetime and the service account, which templates cannot declare. Both are immutable, so a key can
+            // neither extend its life nor change its owner. The caller's right to use the service account is checked before
+            // the request gets here.
+            rest_properties: vec![
+                (
+                    EXPIRES_IN,
+                    fixed("How long it lasts, such as `12h` or `90d`. By default it never expires."),
+                ),
+                (
+                    ApiKeyRecord::SERVICE_ACCOUNT,
+                    fixed("The service account that it belongs to, in place of its creator."),
+                ),
+            ],
             ..Definition::usual(&ROUTE)
         }
-    }
-
-    /// Adds the lifetime and the service account, which templates cannot declare. Both are immutable, so a key can
-    /// neither extend its life nor change its owner. The caller's right to use the service account is checked before
-    /// the request gets here.
-    fn rest_properties(&self) -> Vec<(&'static str, PropertySchema)> {
-        let fixed = |doc: &str| PropertySchema::new(Kind::String, doc).nullable().create_only();
-        vec![
-            (EXPIRES_IN, fixed("How long it lasts, such as `12h` or `90d`. By default it never expires.")),
-            (
-                ApiKeyRecord::SERVICE_ACCOUNT,
-                fixed("The service account that it belongs to, in place of its creator."),
-            ),
-        ]
     }
 
     /// A non-empty list of policies limits a key, so clearing it widens the key's permissions.

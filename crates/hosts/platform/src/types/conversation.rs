@@ -8,7 +8,7 @@ use crate::route::{ActionBody, ActionField, RelatedList, RestAction, RestRoute, 
 use crate::tags;
 use crate::types::text;
 use crate::view;
-use formwork_core_model::{ErrorCode, ImmutableRule, Json, Kind, PropertySchema};
+use formwork_core_model::{ErrorCode, ImmutableRule, Json, Kind};
 use formwork_store_core::{DomainError, DomainTx};
 
 pub(crate) struct Conversation;
@@ -83,6 +83,8 @@ impl PlatformType for Conversation {
             on_immutable: ImmutableRule::Replace,
             srn_type: "conversation",
             dependents: &DEPENDENTS,
+            // Adds `tags`, which the REST API accepts and templates cannot declare.
+            rest_properties: vec![("tags", tags::property())],
             ..Definition::usual(&ROUTE)
         }
     }
@@ -90,11 +92,6 @@ impl PlatformType for Conversation {
     /// Adds a message, or reads, replaces or merges the tags.
     fn run_action(&self, tx: &mut dyn DomainTx, act: Act<'_>) -> Result<Json, DomainError> {
         if act.operation == ADD { add(tx, &act) } else { tags::act(tx, &act) }
-    }
-
-    /// Adds `tags`, which the REST API accepts and templates cannot declare.
-    fn rest_properties(&self) -> Vec<(&'static str, PropertySchema)> {
-        vec![("tags", tags::property())]
     }
 
     /// Checks the tags.

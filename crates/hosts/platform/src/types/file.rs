@@ -70,6 +70,8 @@ impl PlatformType for File {
             non_secret_properties: &["prefix", "filename"],
             // These name the object, so they must not contain invisible characters.
             name_properties: &["prefix", "filename"],
+            // Adds `tags`, which the REST API accepts and templates cannot declare.
+            rest_properties: vec![("tags", tags::property())],
             ..Definition::usual(&ROUTE)
         }
     }
@@ -77,11 +79,6 @@ impl PlatformType for File {
     /// Reads, replaces or merges the tags.
     fn run_action(&self, tx: &mut dyn DomainTx, act: Act<'_>) -> Result<Json, DomainError> {
         tags::act(tx, &act)
-    }
-
-    /// Adds `tags`, which the REST API accepts and templates cannot declare.
-    fn rest_properties(&self) -> Vec<(&'static str, PropertySchema)> {
-        vec![("tags", tags::property())]
     }
 
     /// Checks the file name, media type, size, metadata and tags.

@@ -110,13 +110,13 @@ impl PlatformType for Guardrail {
             extra_fields: &EXTRAS,
             // Each change to a guardrail's decision is recorded as a version.
             versions: Some(&version::GUARDRAIL),
+            // Adds `expires_in`, which the REST API accepts and templates cannot declare.
+            rest_properties: vec![(
+                "expires_in",
+                integer("After how many seconds an approval expires.").nullable(),
+            )],
             ..Definition::usual(&ROUTE)
         }
-    }
-
-    /// Adds `expires_in`, which the REST API accepts and templates cannot declare.
-    fn rest_properties(&self) -> Vec<(&'static str, PropertySchema)> {
-        vec![("expires_in", integer("After how many seconds an approval expires.").nullable())]
     }
 
     /// Flattens the `document` of a request body into properties. It replaces all of `IN_DOCUMENT`, so a member that

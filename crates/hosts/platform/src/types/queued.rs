@@ -2,8 +2,7 @@
 
 use crate::automation::{queue, runs};
 use crate::caller::CallerKind;
-use crate::definition::{Act, Env, Extra, Filter};
-use crate::document::Document;
+use crate::definition::{Act, Env, Extra};
 use crate::draft::CHANGED_BY;
 use crate::findings::Refusal;
 use crate::rewrite::rewrite;
@@ -39,21 +38,6 @@ pub(super) fn links(system: &Map<String, Json>, members: &[&str]) -> Vec<Link> {
 /// Gives a new run its first status.
 pub(super) fn queue(system: &mut Map<String, Json>) {
     system.insert(STATUS.to_owned(), json!(QUEUED));
-}
-
-/// The filter of lists by status.
-pub(super) fn filter(name: &str, value: &str) -> Result<Filter, Refusal> {
-    system_filter(&[STATUS], name, value)
-}
-
-/// The filter of lists by a member of the system part.
-pub(super) fn system_filter(known: &[&'static str], name: &str, value: &str) -> Result<Filter, Refusal> {
-    let Some(member) = known.iter().copied().find(|known| *known == name) else {
-        let message = format!("Unknown query parameter(s): {name}");
-        return Err(Refusal::invalid(message));
-    };
-    let wanted = json!(value);
-    Ok(Filter::Test(Box::new(move |document: &Document| document.system.get(member) == Some(&wanted))))
 }
 
 /// How a type of run spells a cancellation.

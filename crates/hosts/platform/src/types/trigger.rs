@@ -1,10 +1,7 @@
 //! `trigger`: starts an agent, an orchestration, a tool or an eval. Each start is a firing.
 
 use super::{event_pattern_problem, name_key, trigger_firing};
-use crate::automation::{
-    queue,
-    schedule::{self, NEXT_FIRE_AT},
-};
+use crate::automation::schedule::{self, NEXT_FIRE_AT};
 use crate::cron::{Cron, CronError};
 use crate::definition::{Act, Definition, Dependents, Extra, PlatformType, WriteContext};
 use crate::findings::{Findings, Refusal};
@@ -15,7 +12,7 @@ use crate::route::{ActionBody, RestAction, RestRoute, UpdateMode};
 use crate::signing;
 use crate::types::{boolean, object, text};
 use formwork_core_model::{ErrorCode, ImmutableRule, Json, Path, ProjectId, PropertySchema};
-use formwork_store_core::{DomainError, DomainTx, StoredObject, UniqueKey};
+use formwork_store_core::{DomainError, DomainTx, UniqueKey};
 use serde_json::json;
 
 pub(crate) struct Trigger;
@@ -73,6 +70,8 @@ impl PlatformType for Trigger {
             extra_fields: &EXTRAS,
             // These cannot be given as secret values, so they are never stored encrypted.
             non_secret_properties: &["name", "type", "target_type", "target_id", "cron"],
+            // Removes the deleted trigger's schedule from the work queue.
+            is_queued: true,
             ..Definition::usual(&ROUTE)
         }
     }
@@ -192,11 +191,6 @@ impl PlatformType for Trigger {
             schedule::schedule(tx, context.id, context.after, context.system)?;
         }
         Ok(())
-    }
-
-    /// Removes the deleted trigger's schedule from the work queue.
-    fn clean_up_after_delete(&self, tx: &mut dyn DomainTx, object: &StoredObject) -> Result<(), DomainError> {
-        queue::remove(tx, &object.id)
     }
 }
 

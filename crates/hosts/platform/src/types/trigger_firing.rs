@@ -1,16 +1,13 @@
 //! `trigger_firing`: the record that a trigger was fired, with its input and its result.
 
-use crate::automation::{
-    firings::{self, NewFiring},
-    queue,
-};
+use crate::automation::firings::{self, NewFiring};
 use crate::definition::{Act, Definition, Extra, PlatformType};
 use crate::marks::{copy_link, copy_links};
 use crate::route::{ActionField, RestRoute};
 use crate::types::{object, text};
 use crate::view::representation;
 use formwork_core_model::{Json, Kind};
-use formwork_store_core::{DomainError, DomainTx, Link, StoredObject};
+use formwork_store_core::{DomainError, DomainTx, Link};
 use serde_json::Map;
 
 pub(crate) struct TriggerFiring;
@@ -76,13 +73,10 @@ impl PlatformType for TriggerFiring {
             extra_fields: &EXTRAS,
             // Access policies address a firing by the resource name (SRN) of its trigger.
             srn_parent: Some("trigger_id"),
+            // Removes the deleted firing from the work queue.
+            is_queued: true,
             ..Definition::usual(&ROUTE)
         }
-    }
-
-    /// Removes the deleted firing from the work queue.
-    fn clean_up_after_delete(&self, tx: &mut dyn DomainTx, object: &StoredObject) -> Result<(), DomainError> {
-        queue::remove(tx, &object.id)
     }
 
     /// Indexes an event's firing under its trigger and minute, which the rate limit counts, and any firing under

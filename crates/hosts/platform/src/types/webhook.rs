@@ -1,7 +1,7 @@
 //! `webhook`: a URL that receives signed events.
 
 use super::{event_pattern_problem, url_problem};
-use crate::automation::{audit_cursor, names, queue, subscriber};
+use crate::automation::{audit_cursor, names, subscriber};
 use crate::definition::{Act, Definition, Dependents, Extra, PlatformType, WriteContext};
 use crate::findings::Findings;
 use crate::node::Node;
@@ -9,8 +9,8 @@ use crate::pause;
 use crate::route::{RestAction, RestRoute, UpdateMode};
 use crate::signing;
 use crate::types::{array, boolean, text};
-use formwork_core_model::{ErrorCode, Json, Path, PropertySchema};
-use formwork_store_core::{DomainError, DomainTx, StoredObject};
+use formwork_core_model::{ErrorCode, Json, Path};
+use formwork_store_core::{DomainError, DomainTx};
 use serde_json::json;
 
 /// The shortest part of a path that is taken for a token.
@@ -48,6 +48,8 @@ static EXTRAS: [Extra; 2] = [
 impl PlatformType for Webhook {
     /// Describes the type: its names, properties, routes, and the objects that depend on it.
     fn define(&self) -> Definition {
+        let active = boolean("Whether events are sent.").default(true);
+        let policy = text("The policy that filters its events.");
         Definition {
             title: "webhook",
             noun: "Webhook",
@@ -72,15 +74,12 @@ impl PlatformType for Webhook {
             dependents: &DEPENDENTS,
             // The read-only fields that REST responses add to the properties.
             extra_fields: &EXTRAS,
+            // Adds `active` and `policy_id`, which the REST API accepts and templates cannot declare.
+            rest_properties: vec![("active", active), ("policy_id", policy.nullable().refers_to("policy"))],
+            // Removes the deleted webhook's audit feed from the work queue.
+            is_queued: true,
             ..Definition::usual(&ROUTE)
         }
-    }
-
-    /// Adds `active` and `policy_id`, which the REST API accepts and templates cannot declare.
-    fn rest_properties(&self) -> Vec<(&'static str, PropertySchema)> {
-        let active = boolean("Whether events are sent.").default(true);
-        let policy = text("The policy that filters its events.");
-        vec![("active", active), ("policy_id", policy.nullable().refers_to("policy"))]
     }
 
     /// Has the URL stored encrypted if it is a credential, as that of a Slack webhook is.
@@ -109,11 +108,6 @@ impl PlatformType for Webhook {
     ) -> Result<(), DomainError> {
         subscriber::note_subscriber(context);
         audit_cursor::update_feed(tx, context.id, context.after, context.system)
-    }
-
-    /// Removes the deleted webhook's audit feed from the work queue.
-    fn clean_up_after_delete(&self, tx: &mut dyn DomainTx, object: &StoredObject) -> Result<(), DomainError> {
-        queue::remove(tx, &object.id)
     }
 
     /// Checks the URL and the event patterns.

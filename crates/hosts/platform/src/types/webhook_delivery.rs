@@ -1,15 +1,14 @@
 //! `webhook_delivery`: one event for one webhook, and the attempts to send it. Only events create it.
 
 use super::queued;
-use crate::automation::{events, queue};
-use crate::definition::{Act, Definition, Extra, Filter, PlatformType};
-use crate::findings::Refusal;
+use crate::automation::events;
+use crate::definition::{Act, Definition, Extra, PlatformType};
 use crate::marks::copy_links;
 use crate::route::{RestAction, RestRoute};
 use crate::types::object;
 use crate::view::representation;
 use formwork_core_model::{Json, Kind, PropertySchema};
-use formwork_store_core::{DomainError, DomainTx, Link, StoredObject};
+use formwork_store_core::{DomainError, DomainTx, Link};
 use serde_json::Map;
 
 pub(crate) struct WebhookDelivery;
@@ -56,6 +55,10 @@ impl PlatformType for WebhookDelivery {
             srn_parent: Some("webhook_id"),
             // Lists begin with the latest delivery.
             newest_first: true,
+            // Removes the deleted delivery from the work queue.
+            is_queued: true,
+            // Parses the list's `status` filter.
+            system_filters: &[queued::STATUS],
             ..Definition::usual(&ROUTE)
         }
     }
@@ -65,18 +68,8 @@ impl PlatformType for WebhookDelivery {
         representation(act.entry, &events::redeliver(tx, &act.object)?)
     }
 
-    /// Removes the deleted delivery from the work queue.
-    fn clean_up_after_delete(&self, tx: &mut dyn DomainTx, object: &StoredObject) -> Result<(), DomainError> {
-        queue::remove(tx, &object.id)
-    }
-
     /// Indexes it under the generation whose content it repeats.
     fn system_links(&self, system: &Map<String, Json>) -> Vec<Link> {
         copy_links(system)
-    }
-
-    /// Parses the list's `status` filter.
-    fn parse_filter(&self, name: &str, value: &str) -> Result<Filter, Refusal> {
-        queued::filter(name, value)
     }
 }

@@ -1,10 +1,7 @@
 //! `eval_run`: one run of an eval. Templates cannot declare it.
 
 use super::super::queued::{self, CancelSpelling};
-use crate::automation::queue;
-use crate::definition::{
-    Act, Definition, Dependents, Extra, Filter, PlatformCatalog, PlatformType, WriteContext,
-};
+use crate::definition::{Act, Definition, Dependents, Extra, PlatformCatalog, PlatformType, WriteContext};
 use crate::document::{Document, VERSION};
 use crate::findings::Refusal;
 use crate::route::{RelatedList, RestAction, RestParent, RestRoute};
@@ -97,6 +94,10 @@ impl PlatformType for EvalRun {
             extra_fields: &EXTRAS,
             // Access policies address a run by the resource name (SRN) of its eval.
             srn_parent: Some("eval_id"),
+            // Removes the deleted run from the work queue.
+            is_queued: true,
+            // Parses the list's `status` filter.
+            system_filters: &[queued::STATUS],
             ..Definition::usual(&ROUTE)
         }
     }
@@ -137,16 +138,6 @@ impl PlatformType for EvalRun {
             context.system.insert(PINNED.to_owned(), version);
         }
         Ok(())
-    }
-
-    /// Removes the deleted run from the work queue.
-    fn clean_up_after_delete(&self, tx: &mut dyn DomainTx, object: &StoredObject) -> Result<(), DomainError> {
-        queue::remove(tx, &object.id)
-    }
-
-    /// Parses the list's `status` filter.
-    fn parse_filter(&self, name: &str, value: &str) -> Result<Filter, Refusal> {
-        queued::filter(name, value)
     }
 }
 

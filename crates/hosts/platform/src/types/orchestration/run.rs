@@ -2,17 +2,15 @@
 
 use super::super::queued::{self, CancelSpelling, PARENT};
 use super::CHECKS_STATE;
-use crate::automation::queue;
-use crate::definition::{Act, Definition, Extra, Filter, PlatformType, WriteContext};
+use crate::definition::{Act, Definition, Extra, PlatformType, WriteContext};
 use crate::document::{Document, VERSION};
-use crate::findings::Refusal;
 use crate::marks::{UNFINISHED_RUN, mark};
 use crate::node::Node;
 use crate::route::{RestAction, RestRoute};
 use crate::types::session::context_credentials;
 use crate::types::{boolean, text};
 use formwork_core_model::{ErrorCode, Json, Kind, Path, PropertySchema};
-use formwork_store_core::{DomainError, DomainTx, Link, StoredObject};
+use formwork_store_core::{DomainError, DomainTx, Link};
 use serde_json::Map;
 
 pub(crate) struct OrchestrationRun;
@@ -84,6 +82,10 @@ impl PlatformType for OrchestrationRun {
             srn_parent: Some("orchestration_id"),
             // The API error code for an id that does not exist.
             not_found_code: ErrorCode::OrchestrationRunNotFound,
+            // Removes the deleted run from the work queue.
+            is_queued: true,
+            // Parses the list's `status` filter.
+            system_filters: &[queued::STATUS],
             ..Definition::usual(&ROUTE)
         }
     }
@@ -114,19 +116,9 @@ impl PlatformType for OrchestrationRun {
         Ok(())
     }
 
-    /// Removes the deleted run from the work queue.
-    fn clean_up_after_delete(&self, tx: &mut dyn DomainTx, object: &StoredObject) -> Result<(), DomainError> {
-        queue::remove(tx, &object.id)
-    }
-
     /// Indexes the run under its parent run, and as unfinished until it ends.
     fn system_links(&self, system: &Map<String, Json>) -> Vec<Link> {
         let unfinished = queued::has_open_status(system).then(|| mark(UNFINISHED_RUN));
         queued::links(system, &[PARENT]).into_iter().chain(unfinished).collect()
-    }
-
-    /// Parses the list's `status` filter.
-    fn parse_filter(&self, name: &str, value: &str) -> Result<Filter, Refusal> {
-        queued::filter(name, value)
     }
 }

@@ -16,7 +16,7 @@ use crate::tags;
 use crate::types::{boolean, integer, object, text};
 use crate::view::iso;
 use formwork_core_model::setting_names::has_credential_word;
-use formwork_core_model::{ErrorCode, ImmutableRule, Json, Path, PropertySchema, Timestamp};
+use formwork_core_model::{ErrorCode, ImmutableRule, Json, Path, Timestamp};
 use formwork_store_core::{DomainError, DomainTx, Link, ListQuery, StoredObject};
 use serde_json::{Map, json};
 
@@ -110,17 +110,14 @@ impl PlatformType for Session {
             non_secret_properties: &["agent_id", "actor_id", "inactivity_ttl_seconds", "status"],
             // The conversation is deleted with the session.
             owned_members: &[CONVERSATION_ID],
+            // Adds the properties that the REST API accepts and templates cannot declare.
+            rest_properties: vec![
+                ("status", text("Whether it accepts messages.").one_of(&["open", "closed"]).default("open")),
+                ("tags", tags::property()),
+                ("message_delay_seconds", integer("How long to wait for further messages.").nullable()),
+            ],
             ..Definition::usual(&ROUTE)
         }
-    }
-
-    /// Adds the properties that the REST API accepts and templates cannot declare.
-    fn rest_properties(&self) -> Vec<(&'static str, PropertySchema)> {
-        vec![
-            ("status", text("Whether it accepts messages.").one_of(&["open", "closed"]).default("open")),
-            ("tags", tags::property()),
-            ("message_delay_seconds", integer("How long to wait for further messages.").nullable()),
-        ]
     }
 
     /// Checks the two durations, the tags and the tool context.

@@ -24,7 +24,7 @@ pub(crate) use entering::{abandon, discard, place, wake_those_awaiting};
 pub(super) use guard_context::unknown_reads;
 pub(crate) use history::TaskTransition;
 
-use crate::definition::{Act, Definition, Dependents, Extra, Filter, PlatformType, WriteContext};
+use crate::definition::{Act, Definition, Dependents, Extra, PlatformType, WriteContext};
 use crate::findings::{Findings, Refusal};
 use crate::node::Node;
 use crate::route::{ActionBody, RestAction, RestRoute, UpdateMode};
@@ -106,6 +106,8 @@ impl PlatformType for Task {
             extra_fields: &EXTRAS,
             // The API error code for an id that does not exist.
             not_found_code: ErrorCode::TaskNotFound,
+            // Parses the list's `state` and `status` filters.
+            system_filters: &[STATE, STATUS],
             ..Definition::usual(&ROUTE)
         }
     }
@@ -166,11 +168,6 @@ impl PlatformType for Task {
         let awaited = run.into_iter().chain(gate["approval_id"].as_str());
         let awaited = awaited.map(|to| Link { field: AWAITS.to_owned(), to: to.to_owned() });
         queued::links(system, &[OPEN_IN]).into_iter().chain(awaited).collect()
-    }
-
-    /// Parses the list's `state` and `status` filters.
-    fn parse_filter(&self, name: &str, value: &str) -> Result<Filter, Refusal> {
-        queued::system_filter(&[STATE, STATUS], name, value)
     }
 }
 
