@@ -293,20 +293,6 @@ pub(crate) trait PlatformType: Send + Sync + 'static {
         Vec::new()
     }
 
-    /// Finds the existing object that a `POST` with these properties returns, in place of creating one.
-    ///
-    /// # Errors
-    /// A fault of the store.
-    fn find_existing(
-        &self,
-        tx: &mut dyn DomainTx,
-        project: &ProjectId,
-        properties: &Json,
-    ) -> Result<Option<StoredObject>, DomainError> {
-        let _ = (tx, project, properties);
-        Ok(None)
-    }
-
     /// The keys under which the object must be unique in its project.
     fn build_unique_keys(&self, properties: &Json) -> Vec<UniqueKey> {
         let _ = properties;

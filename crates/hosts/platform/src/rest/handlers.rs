@@ -65,11 +65,10 @@ impl Platform {
             let tell = Arc::clone(&told);
             let job: DomainJob = Box::new(move |tx| {
                 // Some types return an existing object, such as the actor with the same external id.
-                let existing = match &home {
-                    Some(project) => entry.kind().find_existing(tx, project, given.properties.expose())?,
-                    None => None,
-                };
-                if let Some(object) = existing {
+                if entry.definition().route.answers_existing
+                    && let Some(key) = entry.kind().build_unique_keys(given.properties.expose()).first()
+                    && let Some(object) = tx.find(home.as_ref(), entry.name(), key)?
+                {
                     return Ok(json!(Made { shown: representation(entry, &object)?, existed: true }));
                 }
                 let id = new_id(entry.definition().id_prefix);

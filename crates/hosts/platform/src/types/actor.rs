@@ -7,8 +7,8 @@ use crate::node::Node;
 use crate::route::{RestRoute, UpdateMode};
 use crate::tags;
 use crate::types::text;
-use formwork_core_model::{ErrorCode, Json, Path, ProjectId};
-use formwork_store_core::{DomainError, DomainTx, StoredObject, UniqueKey};
+use formwork_core_model::{ErrorCode, Json, Path};
+use formwork_store_core::{DomainError, DomainTx, UniqueKey};
 
 pub(crate) struct Actor;
 
@@ -97,17 +97,6 @@ impl PlatformType for Actor {
     /// Makes the external id, if there is one, unique in the project.
     fn build_unique_keys(&self, properties: &Json) -> Vec<UniqueKey> {
         external_key(properties).into_iter().collect()
-    }
-
-    /// Creating an actor with a known external id returns the existing one.
-    fn find_existing(
-        &self,
-        tx: &mut dyn DomainTx,
-        project: &ProjectId,
-        properties: &Json,
-    ) -> Result<Option<StoredObject>, DomainError> {
-        let Some(key) = external_key(properties) else { return Ok(None) };
-        tx.find(Some(project), "actor", &key)
     }
 }
 

@@ -107,17 +107,6 @@ impl PlatformType for Message {
         idempotency(properties).into_iter().collect()
     }
 
-    /// Finds the message that was already sent with this idempotency key, which is returned in place of a new one.
-    fn find_existing(
-        &self,
-        tx: &mut dyn DomainTx,
-        project: &ProjectId,
-        properties: &Json,
-    ) -> Result<Option<StoredObject>, DomainError> {
-        let Some(key) = idempotency(properties) else { return Ok(None) };
-        tx.find(Some(project), "message", &key)
-    }
-
     /// Indexes the message under its conversation and its actor.
     fn system_links(&self, system: &Map<String, Json>) -> Vec<Link> {
         queued::links(system, &[CONVERSATION_ID, ACTOR_ID])
