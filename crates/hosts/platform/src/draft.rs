@@ -6,6 +6,7 @@
 use crate::definition::{Env, LABEL, RevealedSecrets, TypeEntry, WriteContext};
 use crate::document::{Document, OpenedDocument, cannot_be_opened, effective};
 use crate::findings::{Findings, Refusal};
+use crate::ids::new_id;
 use crate::node::Node;
 use crate::properties::{Completeness, check_properties};
 use crate::redaction::{redacted, without_secrets};
@@ -76,7 +77,7 @@ pub(crate) fn create(
     tx: &mut dyn DomainTx,
     env: Env<'_>,
     entry: &TypeEntry,
-    id: &str,
+    id: Option<&str>,
     home: Option<&ProjectId>,
     given: &WriteInput,
 ) -> Result<CreatedObject, DomainError> {
@@ -89,10 +90,12 @@ pub(crate) fn insert(
     tx: &mut dyn DomainTx,
     env: Env<'_>,
     entry: &TypeEntry,
-    id: &str,
+    id: Option<&str>,
     home: Option<&ProjectId>,
     given: &WriteInput,
 ) -> Result<CreatedObject, DomainError> {
+    // Most callers leave the id to this function.
+    let id = &id.map_or_else(|| new_id(entry.definition().id_prefix), str::to_owned);
     check_given(entry, given, Completeness::Whole)?;
     let properties = completed(tx, entry, home, given.properties.expose().clone())?;
     let secrets = expanded(given.properties.expose(), &given.secret_paths);

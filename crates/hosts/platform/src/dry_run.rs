@@ -6,7 +6,6 @@ use crate::definition::{DependentRule, Env, TypeEntry};
 use crate::deletion;
 use crate::draft::{self, WriteInput};
 use crate::failure::JobFailure;
-use crate::ids::new_id;
 use crate::platform::Platform;
 use crate::properties::Completeness;
 use crate::registry;
@@ -131,9 +130,8 @@ impl DryRun<'_> {
     pub fn create(&mut self, type_name: &TypeName, write: DryRunWrite) -> Result<DryRunObject, DryRunError> {
         let entry = entry_of(type_name)?;
         let given = self.given(write, Completeness::Whole);
-        let id = new_id(entry.definition().id_prefix);
         let made =
-            draft::create(&mut self.tx, Env::new(self.key), entry, &id, entry.home(self.project), &given);
+            draft::create(&mut self.tx, Env::new(self.key), entry, None, entry.home(self.project), &given);
         self.written(entry, made.map(|made| made.object))
     }
 

@@ -7,7 +7,6 @@ use crate::deletion::{self, blocked};
 use crate::draft::{self, WriteInput};
 use crate::failure::JobFailure;
 use crate::findings::Refusal;
-use crate::ids::new_id;
 use crate::platform::Platform;
 use crate::properties::Completeness;
 use crate::view::View;
@@ -64,10 +63,9 @@ impl ResourcePlugin for Platform {
         let key = self.key.clone();
         let project = context.project.clone();
         let job: DomainJob = Box::new(move |tx| {
-            let id = new_id(entry.definition().id_prefix);
             let home = entry.home(&project);
             // Secrets that are returned once, in `made.revealed`, are dropped: only REST returns them.
-            let made = draft::create(tx, Env::new(&key), entry, &id, home, &given)?;
+            let made = draft::create(tx, Env::new(&key), entry, None, home, &given)?;
             Ok(json!(View::from_object(entry, &key, &made.object)?))
         });
         self.call(context, operation, entry, job).await

@@ -44,9 +44,8 @@ pub fn create(
     actor: &ActorId,
 ) -> Result<StoredObject, DomainError> {
     let entry = registry::catalog().require(type_name)?;
-    let id = id.map_or_else(|| new_id(entry.definition().id_prefix), str::to_owned);
     let given = WriteInput::plain(properties, Completeness::Whole, actor);
-    Ok(draft::create(tx, Env::new(key), entry, &id, entry.home(project), &given)?.object)
+    Ok(draft::create(tx, Env::new(key), entry, id, entry.home(project), &given)?.object)
 }
 
 /// Changes the named properties, with all rules of the type. Null clears one.

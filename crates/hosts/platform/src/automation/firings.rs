@@ -6,7 +6,6 @@ use crate::definition::Env;
 use crate::document::Document;
 use crate::draft::{self, WriteInput};
 use crate::findings::Refusal;
-use crate::ids::new_id;
 use crate::marks::COPY_OF;
 use crate::pause;
 use crate::properties::Completeness;
@@ -81,8 +80,7 @@ impl NewFiring<'_> {
             completeness: Completeness::Whole,
             actor: self.fired_by.clone(),
         };
-        let id = self.id.map_or_else(|| new_id(entry.definition().id_prefix), str::to_owned);
-        Ok(draft::create(tx, env, entry, &id, Some(project), &given)?.object)
+        Ok(draft::create(tx, env, entry, self.id, Some(project), &given)?.object)
     }
 }
 

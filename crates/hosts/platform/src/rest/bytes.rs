@@ -8,7 +8,6 @@ use crate::document::{Document, FILE_DOCUMENT};
 use crate::draft::{self, WriteInput};
 use crate::fields;
 use crate::findings::Refusal;
-use crate::ids::new_id;
 use crate::platform::Platform;
 use crate::properties::Completeness;
 use crate::rest::PlatformError;
@@ -57,11 +56,10 @@ impl Platform {
         let key = self.key.clone();
         let project = project.clone();
         let job: DomainJob = Box::new(move |tx| {
-            let id = new_id(entry.definition().id_prefix);
-            let made = draft::create(tx, Env::new(&key), entry, &id, Some(&project), &given)?;
+            let made = draft::create(tx, Env::new(&key), entry, None, Some(&project), &given)?;
             // The bytes are a separate object, written in the same transaction as the file.
             tx.insert(NewObject {
-                id: content_id(&id),
+                id: content_id(&made.object.id),
                 type_name: TYPE.to_owned(),
                 project: Some(project),
                 doc: json!({ BASE64: BASE64_STANDARD.encode(bytes) }),

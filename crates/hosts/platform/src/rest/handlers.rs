@@ -9,7 +9,6 @@ use crate::deletion;
 use crate::draft::{self, WriteInput};
 use crate::failure::JobFailure;
 use crate::findings::Refusal;
-use crate::ids::new_id;
 use crate::platform::Platform;
 use crate::properties::Completeness;
 use crate::registry;
@@ -71,8 +70,7 @@ impl Platform {
                 {
                     return Ok(json!(Made { shown: representation(entry, &object)?, existed: true }));
                 }
-                let id = new_id(entry.definition().id_prefix);
-                let made = draft::create(tx, Env::new(&key), entry, &id, home.as_ref(), &given)?;
+                let made = draft::create(tx, Env::new(&key), entry, None, home.as_ref(), &given)?;
                 tell.get_or_init(|| made.revealed);
                 Ok(json!(Made { shown: representation(entry, &made.object)?, existed: false }))
             });

@@ -7,7 +7,6 @@ use crate::definition::{Env, TypeEntry};
 use crate::document::Document;
 use crate::draft::{self, WriteInput};
 use crate::findings::Refusal;
-use crate::ids::new_id;
 use crate::platform::Platform;
 use crate::properties::Completeness;
 use crate::rest::PlatformError;
@@ -50,10 +49,9 @@ impl Platform {
         let project = project.clone();
         let job: DomainJob = Box::new(move |tx| {
             let set = given.iter().map(|given| {
-                let id = new_id(entry.definition().id_prefix);
                 let object = match existing(tx, entry, &project, given)? {
                     Some(object) => draft::update(tx, Env::new(&key), entry, object, given, &[])?,
-                    None => draft::create(tx, Env::new(&key), entry, &id, Some(&project), given)?.object,
+                    None => draft::create(tx, Env::new(&key), entry, None, Some(&project), given)?.object,
                 };
                 representation(entry, &object)
             });

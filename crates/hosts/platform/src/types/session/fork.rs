@@ -6,7 +6,6 @@ use crate::definition::Act;
 use crate::document::Document;
 use crate::draft::{self, WriteInput};
 use crate::findings::Refusal;
-use crate::ids::new_id;
 use crate::node::Node;
 use crate::properties::Completeness;
 use crate::rewrite::rewrite;
@@ -121,8 +120,7 @@ fn create_session(
     };
     let given =
         WriteInput { secret_paths, ..WriteInput::plain(properties.into(), Completeness::Whole, act.actor) };
-    let id = new_id(entry.definition().id_prefix);
-    Ok(draft::create(tx, act.env, entry, &id, act.object.project.as_ref(), &given)?.object)
+    Ok(draft::create(tx, act.env, entry, None, act.object.project.as_ref(), &given)?.object)
 }
 
 /// The session's messages, in order, as far as a fork may copy them; and their number.

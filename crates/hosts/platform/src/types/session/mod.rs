@@ -7,7 +7,6 @@ use crate::definition::{Act, Definition, Env, Extra, PlatformType, WriteContext}
 use crate::document::Document;
 use crate::draft::{self, WriteInput};
 use crate::findings::{Findings, Refusal};
-use crate::ids::new_id;
 use crate::node::Node;
 use crate::properties::Completeness;
 use crate::rewrite::rewrite;
@@ -257,6 +256,5 @@ fn start_conversation(tx: &mut dyn DomainTx, context: &WriteContext<'_>) -> Resu
     let Some(entry) = context.env.catalog.entry("conversation") else { return Ok(String::new()) };
     let properties = json!({ "actor_id": context.after.get("actor_id") });
     let given = WriteInput::plain(properties, Completeness::Whole, context.actor);
-    let id = new_id(entry.definition().id_prefix);
-    Ok(draft::create(tx, context.env, entry, &id, Some(context.project), &given)?.object.id)
+    Ok(draft::create(tx, context.env, entry, None, Some(context.project), &given)?.object.id)
 }

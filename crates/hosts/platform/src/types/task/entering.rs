@@ -15,7 +15,6 @@ use crate::body;
 use crate::caller::CallerKind;
 use crate::definition::Env;
 use crate::draft::{self, CHANGED_BY, WriteInput};
-use crate::ids::new_id;
 use crate::properties::Completeness;
 use crate::rewrite::rewrite;
 use crate::types::queued;
@@ -36,7 +35,7 @@ pub fn create(
     let entry = env.catalog.require("task")?;
     let given =
         WriteInput::plain(body::of_create(entry, Some(project), body)?, Completeness::Whole, &by.actor);
-    let task = draft::insert(tx, env, entry, &new_id(entry.definition().id_prefix), Some(project), &given)?;
+    let task = draft::insert(tx, env, entry, None, Some(project), &given)?;
     // Unlike `draft::create`, `insert` has not placed the task or emitted an event.
     place(tx, env, &task.object, state, by)
 }

@@ -4,7 +4,6 @@ use super::transition::Mover;
 use crate::definition::{Definition, Env, PlatformType};
 use crate::draft::{self, WriteInput};
 use crate::findings::{Findings, Refusal};
-use crate::ids::new_id;
 use crate::properties::Completeness;
 use crate::route::{RestParent, RestRoute};
 use crate::types::text;
@@ -56,7 +55,7 @@ impl Entry<'_> {
         let properties: Map<_, _> = parts.iter().filter_map(Json::as_object).flat_map(Map::clone).collect();
         let entry = env.catalog.require(NAME)?;
         let given = WriteInput::plain(properties.into(), Completeness::Whole, &by.actor);
-        draft::create(tx, env, entry, &new_id(entry.definition().id_prefix), Some(project), &given).map(drop)
+        draft::create(tx, env, entry, None, Some(project), &given).map(drop)
     }
 }
 
