@@ -34,7 +34,7 @@ pub(crate) fn find_version(
     let Some(versions) = entry_of(catalog, object)?.definition().versions else { return Ok(None) };
     // `add` gives each record this key.
     let key = UniqueKey { key: VERSION.to_owned(), value: format!("{}:{number}", object.id) };
-    tx.find(object.project.as_ref(), versions.name, &key)
+    tx.find(object.project.as_ref(), versions.route.type_name, &key)
 }
 
 /// A write to an object, from which a version is recorded.
@@ -70,7 +70,7 @@ pub(crate) fn add(
     // The label is stored beside the properties, so that restoring this version does not reuse it.
     let label = properties.as_object_mut().and_then(|members| members.shift_remove(LABEL));
     let mut record = json!({
-        versions.of[0]: written.id,
+        (versions.parent_property()): written.id,
         VERSION: number,
         CREATED_BY: written.actor,
         PROPERTIES: properties,
@@ -85,11 +85,11 @@ pub(crate) fn add(
     tx.insert(NewObject {
         doc: Document::seal(written.key, &id, &plain, &secrets, Map::new()).to_json(),
         id,
-        type_name: versions.name.to_owned(),
+        type_name: versions.route.type_name.to_owned(),
         project: Some(written.project.clone()),
         // No two writes can make the same version.
         keys: vec![UniqueKey { key: VERSION.to_owned(), value: format!("{}:{number}", written.id) }],
-        links: vec![Link { field: versions.of[0].to_owned(), to: written.id.to_owned() }],
+        links: vec![Link { field: versions.parent_property().to_owned(), to: written.id.to_owned() }],
     })?;
     Ok(())
 }

@@ -150,22 +150,23 @@ pub(crate) enum DependentRule {
 
 /// The versions of one type: a type of records that only the routes show.
 pub(crate) struct Versions {
-    pub(crate) name: &'static str,
     pub(crate) title: &'static str,
     pub(crate) noun: &'static str,
     pub(crate) id_prefix: &'static str,
-    pub(crate) srn_type: &'static str,
-    /// The one property by which a record names what it is a version of.
-    pub(crate) of: &'static [&'static str; 1],
     /// The properties whose change makes a version. An empty list stands for all.
     pub(crate) watched: &'static [&'static str],
     pub(crate) route: &'static RestRoute,
 }
 
 impl Versions {
+    /// The property that holds the id of the versioned object, which is the list's only filter.
+    pub(crate) fn parent_property(&self) -> &'static str {
+        self.route.list_filters[0]
+    }
+
     /// The rule that deletes an object's versions with it.
     fn dependents(&'static self) -> Dependents {
-        Dependents::cascading(self.name, self.of)
+        Dependents::cascading(self.route.type_name, self.route.list_filters)
     }
 }
 

@@ -85,46 +85,34 @@ static WORKFLOW_ROUTE: RestRoute = route(
 );
 
 pub(crate) static AGENT: Versions = Versions {
-    name: "agent_version",
     title: "agent version",
     noun: "Agent version",
     id_prefix: "agver",
-    srn_type: "agent",
-    of: &["agent_id"],
     watched: &[],
     route: &AGENT_ROUTE,
 };
 
 pub(crate) static GUARDRAIL: Versions = Versions {
-    name: "guardrail_version",
     title: "guardrail version",
     noun: "Guardrail version",
     id_prefix: "guard_ver",
-    srn_type: "guardrail",
-    of: &["guardrail_id"],
     // Another name decides nothing else.
     watched: IN_DOCUMENT,
     route: &GUARDRAIL_ROUTE,
 };
 
 pub(crate) static ORCHESTRATION: Versions = Versions {
-    name: "orchestration_version",
     title: "orchestration version",
     noun: "Orchestration version",
     id_prefix: "orch_ver",
-    srn_type: "orchestration",
-    of: &["orchestration_id"],
     watched: &[],
     route: &ORCHESTRATION_ROUTE,
 };
 
 pub(crate) static WORKFLOW: Versions = Versions {
-    name: "workflow_version",
     title: "workflow version",
     noun: "Workflow version",
     id_prefix: "wfl_ver",
-    srn_type: "workflow",
-    of: &["workflow_id"],
     watched: &[],
     route: &WORKFLOW_ROUTE,
 };
@@ -147,17 +135,17 @@ impl PlatformType for Versions {
             id_prefix: self.id_prefix,
             doc: "The content after a write that changed it, and its author.",
             properties: vec![
-                (self.of[0], text("The object that it is a version of.").refers_to(parent)),
+                (self.parent_property(), text("The object that it is a version of.").refers_to(parent)),
                 (VERSION, integer("Its number, from 1.")),
                 (LABEL, text("The label that its author gave it.").nullable()),
                 (CREATED_BY, text("Who wrote it.")),
                 (PROPERTIES, object("The written content.")),
             ],
-            srn_type: self.srn_type,
+            srn_type: parent,
             // The read-only fields that responses add. Only an agent's version has `eval_run_id`.
-            extra_fields: if self.name == AGENT.name { &EXTRAS } else { &EXTRAS[..2] },
+            extra_fields: if parent == "agent" { &EXTRAS } else { &EXTRAS[..2] },
             // Access policies address a version by the resource name (SRN) of its object.
-            srn_parent: Some(self.of[0]),
+            srn_parent: Some(self.parent_property()),
             ..Definition::usual(self.route)
         }
     }
@@ -166,7 +154,7 @@ impl PlatformType for Versions {
     fn add_derived_fields(&self, properties: &Json, members: &mut Map<String, Json>) {
         let mut config = properties[PROPERTIES].clone();
         // SOAT's clients read a guardrail's version as `config.document`.
-        if self.name == GUARDRAIL.name
+        if self.route.type_name == GUARDRAIL.route.type_name
             && let Some(config) = config.as_object_mut()
         {
             Guardrail.add_derived_fields(&properties[PROPERTIES], config);
@@ -177,7 +165,7 @@ impl PlatformType for Versions {
 
     /// Restores this version, and returns the restored object.
     fn run_action(&self, tx: &mut dyn DomainTx, act: Act<'_>) -> Result<Json, DomainError> {
-        let of = act.object.doc["properties"][self.of[0]].as_str().unwrap_or_default();
+        let of = act.object.doc["properties"][self.parent_property()].as_str().unwrap_or_default();
         let object = tx.get(of)?.filter(|object| object.project == act.object.project);
         let object = object.ok_or_else(|| DomainError::NotFound { id: of.to_owned() })?;
         let entry = entry_of(act.env.catalog, &object)?;
