@@ -94,7 +94,7 @@ pub(crate) fn insert(
     home: Option<&ProjectId>,
     given: &WriteInput,
 ) -> Result<CreatedObject, DomainError> {
-    // Most callers leave the id to this function.
+    // A caller passes an id only if it must know that id beforehand.
     let id = &id.map_or_else(|| new_id(entry.definition().id_prefix), str::to_owned);
     check_given(entry, given, Completeness::Whole)?;
     let properties = completed(tx, entry, home, given.properties.expose().clone())?;

@@ -91,7 +91,6 @@ impl PlatformType for ApiKey {
                 ),
             ],
             srn_type: "api_key",
-            // The read-only fields that REST responses add to the properties.
             extra_fields: &EXTRAS,
             // The policy ids cannot be secret.
             // Authorisation reads them without decrypting.

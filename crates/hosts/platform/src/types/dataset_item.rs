@@ -66,7 +66,6 @@ impl PlatformType for DatasetItem {
                     .into(),
             },
             srn_type: "dataset",
-            // The read-only fields that REST responses add to the properties.
             extra_fields: &EXTRAS,
             // Access policies address an item by the resource name (SRN) of its dataset.
             srn_parent: Some("dataset_id"),

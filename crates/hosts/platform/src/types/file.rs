@@ -64,7 +64,6 @@ impl PlatformType for File {
             on_immutable: ImmutableRule::ReplaceDeleteFirst,
             srn_type: "file",
             dependents: &DEPENDENTS,
-            // The read-only fields that REST responses add to the properties.
             extra_fields: &EXTRAS,
             // Directory and name form a unique key, so they cannot be secret.
             non_secret_properties: &["prefix", "filename"],

@@ -85,7 +85,6 @@ impl PlatformType for Generation {
                 ("metadata", object("Anything else about it.")),
             ],
             srn_type: "generation",
-            // The read-only fields that REST responses add to the properties.
             extra_fields: &EXTRAS,
             ..Definition::usual(&reported::GENERATION)
         }

@@ -106,7 +106,6 @@ impl PlatformType for Guardrail {
             ],
             srn_type: "guardrail",
             dependents: &DEPENDENTS,
-            // The read-only fields that REST responses add to the properties.
             extra_fields: &EXTRAS,
             // Each change to a guardrail's decision is recorded as a version.
             versions: Some(&version::GUARDRAIL),

@@ -65,7 +65,6 @@ impl PlatformType for MemoryEntry {
             on_immutable: ImmutableRule::Replace,
             srn_type: "memory",
             dependents: &[super::document::VECTORS],
-            // The read-only fields that REST responses add to the properties.
             extra_fields: &EXTRAS,
             // Access policies address an entry by the resource name (SRN) of its memory.
             srn_parent: Some("memory_id"),

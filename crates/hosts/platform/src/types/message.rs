@@ -80,7 +80,6 @@ impl PlatformType for Message {
                 ("tool_context", object("Strings that are sent to tools, by header name.").nullable()),
             ],
             srn_type: "session",
-            // The read-only fields that REST responses add to the properties.
             extra_fields: &EXTRAS,
             // Access policies address a message by the resource name (SRN) of its session.
             srn_parent: Some("session_id"),

@@ -50,7 +50,6 @@ impl PlatformType for Secret {
             ],
             srn_type: "secret",
             dependents: &DEPENDENTS,
-            // The read-only fields that REST responses add to the properties.
             extra_fields: &EXTRAS,
             ..Definition::usual(&ROUTE)
         }

@@ -39,7 +39,6 @@ impl PlatformType for Trace {
                 ("metadata", object("Anything else about it.").nullable()),
             ],
             srn_type: "trace",
-            // The read-only fields that REST responses add to the properties.
             extra_fields: &EXTRAS,
             ..Definition::usual(&reported::TRACE)
         }

@@ -66,7 +66,6 @@ impl PlatformType for Trigger {
             on_immutable: ImmutableRule::ReplaceDeleteFirst,
             srn_type: "trigger",
             dependents: &DEPENDENTS,
-            // The read-only fields that REST responses add to the properties.
             extra_fields: &EXTRAS,
             // These cannot be given as secret values, so they are never stored encrypted.
             non_secret_properties: &["name", "type", "target_type", "target_id", "cron"],

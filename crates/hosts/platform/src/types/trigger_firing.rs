@@ -69,7 +69,6 @@ impl PlatformType for TriggerFiring {
                 ("fired_by", text("Who fired it.").nullable()),
             ],
             srn_type: "trigger",
-            // The read-only fields that REST responses add to the properties.
             extra_fields: &EXTRAS,
             // Access policies address a firing by the resource name (SRN) of its trigger.
             srn_parent: Some("trigger_id"),

@@ -72,7 +72,6 @@ impl PlatformType for Webhook {
             ],
             srn_type: "webhook",
             dependents: &DEPENDENTS,
-            // The read-only fields that REST responses add to the properties.
             extra_fields: &EXTRAS,
             // Adds `active` and `policy_id`, which the REST API accepts and templates cannot declare.
             rest_properties: vec![("active", active), ("policy_id", policy.nullable().refers_to("policy"))],

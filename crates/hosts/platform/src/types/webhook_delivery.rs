@@ -49,7 +49,6 @@ impl PlatformType for WebhookDelivery {
                 ("payload", object("The body that is sent.").required()),
             ],
             srn_type: "webhook",
-            // The read-only fields that REST responses add to the properties.
             extra_fields: &EXTRAS,
             // Access policies address a delivery by the resource name (SRN) of its webhook.
             srn_parent: Some("webhook_id"),
@@ -57,7 +56,6 @@ impl PlatformType for WebhookDelivery {
             newest_first: true,
             // Removes the deleted delivery from the work queue.
             is_queued: true,
-            // Parses the list's `status` filter.
             system_filters: &[queued::STATUS],
             ..Definition::usual(&ROUTE)
         }

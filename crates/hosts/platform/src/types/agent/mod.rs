@@ -88,7 +88,6 @@ impl PlatformType for Agent {
             properties: properties(),
             srn_type: "agent",
             dependents: &DEPENDENTS,
-            // The read-only fields that REST responses add to the properties.
             extra_fields: &EXTRAS,
             // Each change to an agent is recorded as a version.
             versions: Some(&version::AGENT),

@@ -107,7 +107,6 @@ impl PlatformType for Document {
             on_immutable: ImmutableRule::ReplaceDeleteFirst,
             srn_type: "document",
             dependents: &DEPENDENTS,
-            // The read-only fields that REST responses add to the properties.
             extra_fields: &EXTRAS,
             // The path, which is a unique key of the backing file, and the settings for chunking cannot be secret.
             non_secret_properties: &["path", "chunk_strategy", "chunk_size", "chunk_overlap"],

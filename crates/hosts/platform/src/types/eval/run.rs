@@ -90,13 +90,11 @@ impl PlatformType for EvalRun {
             ],
             srn_type: "eval",
             dependents: &DEPENDENTS,
-            // The read-only fields that REST responses add to the properties.
             extra_fields: &EXTRAS,
             // Access policies address a run by the resource name (SRN) of its eval.
             srn_parent: Some("eval_id"),
             // Removes the deleted run from the work queue.
             is_queued: true,
-            // Parses the list's `status` filter.
             system_filters: &[queued::STATUS],
             ..Definition::usual(&ROUTE)
         }

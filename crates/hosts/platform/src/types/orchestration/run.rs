@@ -76,7 +76,6 @@ impl PlatformType for OrchestrationRun {
                 fields: &["orchestration_run_id"],
                 rule: crate::definition::DependentRule::Cascade,
             }],
-            // The read-only fields that REST responses add to the properties.
             extra_fields: &EXTRAS,
             // Access policies address a run by the resource name (SRN) of its orchestration.
             srn_parent: Some("orchestration_id"),
@@ -84,7 +83,6 @@ impl PlatformType for OrchestrationRun {
             not_found_code: ErrorCode::OrchestrationRunNotFound,
             // Removes the deleted run from the work queue.
             is_queued: true,
-            // Parses the list's `status` filter.
             system_filters: &[queued::STATUS],
             ..Definition::usual(&ROUTE)
         }

@@ -103,7 +103,6 @@ impl PlatformType for Session {
             // new one can be.
             on_immutable: ImmutableRule::ReplaceDeleteFirst,
             srn_type: "session",
-            // The read-only fields that REST responses add to the properties.
             extra_fields: &EXTRAS,
             // These cannot be secret: the checks for an open session read them without decrypting.
             non_secret_properties: &["agent_id", "actor_id", "inactivity_ttl_seconds", "status"],

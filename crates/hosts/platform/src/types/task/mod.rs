@@ -102,11 +102,9 @@ impl PlatformType for Task {
             ],
             srn_type: "task",
             dependents: &DEPENDENTS,
-            // The read-only fields that REST responses add to the properties.
             extra_fields: &EXTRAS,
             // The API error code for an id that does not exist.
             not_found_code: ErrorCode::TaskNotFound,
-            // Parses the list's `state` and `status` filters.
             system_filters: &[STATE, STATUS],
             ..Definition::usual(&ROUTE)
         }

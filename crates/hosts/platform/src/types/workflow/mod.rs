@@ -68,7 +68,6 @@ impl PlatformType for Workflow {
             ],
             srn_type: "workflow",
             dependents: &DEPENDENTS,
-            // The read-only fields that REST responses add to the properties.
             extra_fields: &EXTRAS,
             // The name is a unique key, so it cannot be secret.
             non_secret_properties: &["name"],
