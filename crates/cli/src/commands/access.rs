@@ -29,7 +29,9 @@ pub(super) async fn run(session: &Session, command: &Access) -> Result<Exit, Com
             update(session, "/users", arguments.user.get(), body).await
         }
         Access::CreateServiceAccount(arguments) => {
-            let body = body_with_name(Some(&arguments.name)).with("role", Some(arguments.role.as_str()));
+            let body = Body::default()
+                .with("name", Some(&arguments.name))
+                .with("role", Some(arguments.role.as_str()));
             create(session, "/service-accounts", body).await
         }
         Access::ListLogins(arguments) => {
@@ -43,20 +45,23 @@ pub(super) async fn run(session: &Session, command: &Access) -> Result<Exit, Com
         Access::DeleteLogin(login) => delete(session, "/logins", login.get()).await,
         Access::ListIdentityProviders(page) => list(session, IDENTITY_PROVIDERS, page).await,
         Access::CreateIdentityProvider(arguments) => {
-            let body = body_with_name(Some(&arguments.name))
+            let body = Body::default()
+                .with("name", Some(&arguments.name))
                 .with("issuer", Some(arguments.issuer.as_str()))
                 .with("id_claim", arguments.id_claim.as_deref());
             create(session, IDENTITY_PROVIDERS, with_client(body, &arguments.client)?).await
         }
         Access::GetIdentityProvider(provider) => get(session, IDENTITY_PROVIDERS, provider.get()).await,
         Access::UpdateIdentityProvider(arguments) => {
-            let body = with_client(body_with_name(arguments.name.as_deref()), &arguments.client)?;
+            let body =
+                with_client(Body::default().with("name", arguments.name.as_deref()), &arguments.client)?;
             update(session, IDENTITY_PROVIDERS, arguments.provider.get(), body).await
         }
         Access::DeleteIdentityProvider(provider) => delete(session, IDENTITY_PROVIDERS, provider.get()).await,
         Access::ListSignOnRules(page) => list(session, SIGN_ON_RULES, page).await,
         Access::CreateSignOnRule(arguments) => {
-            let body = body_with_name(Some(&arguments.name))
+            let body = Body::default()
+                .with("name", Some(&arguments.name))
                 .with("provider_id", Some(arguments.provider_id.as_str()))
                 .with("conditions", Some(json_flag("--conditions", &arguments.conditions)?));
             create(session, SIGN_ON_RULES, with_grant(body, &arguments.grant)).await
@@ -64,7 +69,9 @@ pub(super) async fn run(session: &Session, command: &Access) -> Result<Exit, Com
         Access::GetSignOnRule(rule) => get(session, SIGN_ON_RULES, rule.get()).await,
         Access::UpdateSignOnRule(arguments) => {
             let conditions = arguments.conditions.as_ref().map(|text| json_flag("--conditions", text));
-            let body = body_with_name(arguments.name.as_deref()).with("conditions", conditions.transpose()?);
+            let body = Body::default()
+                .with("name", arguments.name.as_deref())
+                .with("conditions", conditions.transpose()?);
             update(session, SIGN_ON_RULES, arguments.rule.get(), with_grant(body, &arguments.grant)).await
         }
         Access::DeleteSignOnRule(rule) => delete(session, SIGN_ON_RULES, rule.get()).await,
@@ -90,10 +97,6 @@ async fn create(session: &Session, path: &str, body: Body) -> Result<Exit, Comma
 async fn update(session: &Session, path: &str, id: &str, body: Body) -> Result<Exit, CommandError> {
     let path = format!("{path}/{}", Client::segment(id));
     show(session, HttpMethod::Patch, &path, &[], Some(&body.build())).await
-}
-
-fn body_with_name(name: Option<&str>) -> Body {
-    Body::default().with("name", name)
 }
 
 /// Adds an identity provider's OpenID client settings to a request body.

@@ -152,3 +152,8 @@ pub(super) fn exit_code(session: &Session, command: &formwork_api::CommandStatus
         _ => Exit::Failed,
     }
 }
+
+/// The query with those of the parameters that have a value.
+pub(super) fn given_query<'a>(parameters: &[(&'a str, Option<&'a str>)]) -> Vec<(&'a str, &'a str)> {
+    parameters.iter().filter_map(|&(name, value)| Some((name, value?))).collect()
+}

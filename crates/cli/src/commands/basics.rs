@@ -1,8 +1,9 @@
 //! Helpers for commands that send one request and print the JSON response, and such commands for projects, tokens and
 //! operations.
 
+use super::answer::given_query;
 use super::request::{Body, json_flag, list_flag};
-use crate::args::{CancelOperation, CreateProject, CreateToken, OperationId, Page, UpdateProject};
+use crate::args::{CancelOperation, CreateProject, CreateToken, Page, UpdateProject};
 use crate::error::{CommandError, SourceText};
 use crate::exit::Exit;
 use crate::session::Session;
@@ -63,7 +64,19 @@ pub(crate) async fn show_at(session: &Session, path: &str) -> Result<Exit, Comma
 
 /// Prints one page of the collection at `path`.
 pub(crate) async fn list(session: &Session, path: &str, page: &Page) -> Result<Exit, CommandError> {
-    show(session, HttpMethod::Get, path, &borrowed(&page_query(page)), None).await
+    list_where(session, path, page, &[]).await
+}
+
+/// Prints one page of a list, narrowed by those of the filters that have a value.
+pub(crate) async fn list_where(
+    session: &Session,
+    path: &str,
+    page: &Page,
+    filters: &[(&str, Option<&str>)],
+) -> Result<Exit, CommandError> {
+    let paging = page_query(page);
+    let query = [borrowed(&paging), given_query(filters)].concat();
+    show(session, HttpMethod::Get, path, &query, None).await
 }
 
 /// Prints the item `id` of the collection at `path`.
@@ -122,10 +135,6 @@ pub(crate) async fn create_token(session: &Session, arguments: &CreateToken) -> 
         .with("service_account_id", account.as_deref())
         .build();
     show(session, HttpMethod::Post, "/tokens", &[], Some(&body)).await
-}
-
-pub(crate) async fn get_operation(session: &Session, operation: &OperationId) -> Result<Exit, CommandError> {
-    get(session, "/operations", operation.get()).await
 }
 
 pub(crate) async fn cancel_operation(

@@ -1,7 +1,7 @@
 //! File uploads and downloads, price lists and orchestration validation: one request each.
 
 use super::answer::read_as;
-use super::basics::{borrowed, page_query, print_validation, show};
+use super::basics::{print_validation, show};
 use super::request::{Body, json_flag};
 use crate::args::{
     DownloadFile, FileId, NewFile, ProjectPrices, UpdateProjectPrices, UploadFile, ValidateOrchestration,
@@ -115,7 +115,7 @@ fn write_download(path: &Path, bytes: &[u8], overwrite: bool) -> Result<(), Comm
 /// Prints a page of a project's price list.
 pub(crate) async fn prices(session: &Session, arguments: &ProjectPrices) -> Result<Exit, CommandError> {
     let path = format!("/projects/{}/prices", Client::segment(arguments.project.get()));
-    show(session, HttpMethod::Get, &path, &borrowed(&page_query(&arguments.page)), None).await
+    super::basics::list(session, &path, &arguments.page).await
 }
 
 pub(crate) async fn set_prices(

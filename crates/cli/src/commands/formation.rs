@@ -1,9 +1,9 @@
 //! The commands that validate, plan and read formations, and deploy nothing.
 
-use super::basics::{borrowed, page_query, print_validation, show};
+use super::basics::print_validation;
 use super::request::{Body, required_template, template};
 use super::template_values::formation_parameters;
-use crate::args::{FormationEvents, FormationId, ListFormations, PlanFormation, ValidateFormation};
+use crate::args::{FormationEvents, FormationId, PlanFormation, ValidateFormation};
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::session::Session;
@@ -70,24 +70,9 @@ pub(crate) async fn plan(session: &Session, arguments: &PlanFormation) -> Result
     Ok(if arguments.detailed_exitcode && changed { Exit::Changes } else { Exit::Done })
 }
 
-/// The JSON Schema of templates.
-pub(crate) async fn schema(session: &Session) -> Result<Exit, CommandError> {
-    show(session, HttpMethod::Get, "/formations/schema.json", &[], None).await
-}
-
-pub(crate) async fn list(session: &Session, arguments: &ListFormations) -> Result<Exit, CommandError> {
-    let mut query = page_query(&arguments.page);
-    query.extend(arguments.project_id.iter().map(|project| ("project_id".to_owned(), project.clone())));
-    show(session, HttpMethod::Get, "/formations", &borrowed(&query), None).await
-}
-
-pub(crate) async fn get(session: &Session, formation: &FormationId) -> Result<Exit, CommandError> {
-    show(session, HttpMethod::Get, &path(formation), &[], None).await
-}
-
 pub(crate) async fn events(session: &Session, arguments: &FormationEvents) -> Result<Exit, CommandError> {
     let path = format!("{}/events", path(&arguments.formation));
-    show(session, HttpMethod::Get, &path, &borrowed(&page_query(&arguments.page)), None).await
+    super::basics::list(session, &path, &arguments.page).await
 }
 
 /// The API path of a formation.

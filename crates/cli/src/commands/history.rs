@@ -2,7 +2,7 @@
 //!
 //! Both show an operation's provenance, which the command that starts the operation reports.
 
-use super::answer::{exit_code, get, print_decoded, print_output};
+use super::answer::{exit_code, get, given_query, print_decoded, print_output};
 use super::command::{fetch_details, search};
 use super::command_status::{decode_for_display, fetch, single_command};
 use super::deploy::follow;
@@ -52,14 +52,13 @@ pub(super) async fn run(session: &Session, arguments: &History) -> Result<Exit, 
         return Err(CommandError::Argument(message.to_owned()));
     }
     let [since, until] = [arguments.since, arguments.until].map(|time| time.map(|time| time.to_string()));
-    let filters = [
+    let filters = given_query(&[
         ("stack", arguments.stack()),
         ("resource", arguments.resource.as_deref()),
         ("since", since.as_deref()),
         ("until", until.as_deref()),
         ("before", arguments.before.as_deref()),
-    ];
-    let filters: Vec<_> = filters.into_iter().filter_map(|(name, value)| Some((name, value?))).collect();
+    ]);
     let list = &arguments.list;
     let mut found = search(session, list, &filters).await?;
     if list.output_layout == Layout::Detailed {

@@ -1,6 +1,7 @@
 //! Fails `drift`, `sync` and `destroy` in a state that has never seen their project, where they would succeed without doing
 //! anything. The state is outside the checkout, so a CI job easily has an empty one.
 
+use super::answer::given_query;
 use super::applied_outputs;
 use crate::context::context;
 use crate::error::CommandError;
@@ -42,9 +43,12 @@ pub(super) async fn check(
     let client = session.client().clone().with_environment(&[]);
     let whole = (id.is_some() || labels.is_empty()).then_some(None);
     for stack in whole.into_iter().chain(labels.iter().copied().map(Some)).collect::<Vec<_>>() {
-        let filters =
-            [("max_results", Some("1")), ("project_id", tenant), ("source_project", id), ("stack", stack)];
-        let query: Vec<_> = filters.into_iter().filter_map(|(name, value)| Some((name, value?))).collect();
+        let query = given_query(&[
+            ("max_results", Some("1")),
+            ("project_id", tenant),
+            ("source_project", id),
+            ("stack", stack),
+        ]);
         let found = client.request(HttpMethod::Get, "/commands/status", &query, None).await?;
         if !decode::<CommandStatuses>(&found.body.unwrap_or_default())?.commands.is_empty() {
             return Ok(());

@@ -354,13 +354,16 @@ async fn dispatch(session: &Session, command: Command) -> Result<Exit, CommandEr
         Static::Rules(command) => rules::run(session, &command).await,
         Static::Cancel(arguments) => command::cancel(session, &arguments).await,
         Static::ValidateFormation(arguments) => formation::validate(session, &arguments).await,
-        Static::FormationSchema => formation::schema(session).await,
+        Static::FormationSchema => basics::show_at(session, "/formations/schema.json").await,
         Static::PlanFormation(arguments) => formation::plan(session, &arguments).await,
         Static::CreateFormation(arguments) => deploy::create(session, &arguments).await,
         Static::UpdateFormation(arguments) => deploy::update(session, &arguments).await,
         Static::DeleteFormation(arguments) => deploy::delete(session, &arguments).await,
-        Static::ListFormations(arguments) => formation::list(session, &arguments).await,
-        Static::GetFormation(arguments) => formation::get(session, &arguments).await,
+        Static::ListFormations(arguments) => {
+            let filters = [("project_id", arguments.project_id.as_deref())];
+            basics::list_where(session, "/formations", &arguments.page, &filters).await
+        }
+        Static::GetFormation(arguments) => basics::get(session, "/formations", arguments.get()).await,
         Static::ListFormationEvents(arguments) => formation::events(session, &arguments).await,
         Static::Drift(arguments) => drift::run(session, &arguments).await,
         Static::ListFormationRevisions(arguments) => revisions::list(session, &arguments).await,
@@ -368,7 +371,7 @@ async fn dispatch(session: &Session, command: Command) -> Result<Exit, CommandEr
         Static::DiffFormationRevisions(arguments) => revisions::diff(session, &arguments).await,
         Static::GetPlan(plan) => basics::get(session, "/plans", &plan.plan_hash).await,
         Static::ApplyPlan(arguments) => deploy::apply_plan(session, &arguments).await,
-        Static::GetOperation(operation) => basics::get_operation(session, &operation).await,
+        Static::GetOperation(operation) => basics::get(session, "/operations", operation.get()).await,
         Static::WatchOperation(operation) => deploy::watch(session, &operation).await,
         Static::CancelOperation(arguments) => basics::cancel_operation(session, &arguments).await,
         Static::ListProjects(page) => basics::list(session, "/projects", &page).await,

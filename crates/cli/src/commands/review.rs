@@ -6,6 +6,7 @@ use super::answer::{get, get_as, post, print_decoded, print_output, project_quer
 use super::applied_outputs;
 use super::apply_report::{ApplyReport, PlannedStacks, shortfall};
 use super::deploy::{follow_to_end, unknown_outcomes};
+use super::request::Body;
 use crate::args::{self, FormaDecisions, FormaOutput, PlanFormat, ReviewId, StateScope, Verdict};
 use crate::context::context;
 use crate::error::CommandError;
@@ -114,14 +115,13 @@ fn requirement(
     approvers: Option<u32>,
     covers: Option<&str>,
 ) -> Value {
-    let mut body = json!({ "project_id": scope.project_id, "stack": stack, "allow_self": allow_self });
-    if let Some(approvers) = approvers {
-        body["approvers"] = approvers.into();
-    }
-    if let Some(covers) = covers {
-        body["covers"] = covers.into();
-    }
-    body
+    Body::default()
+        .with("project_id", Some(json!(scope.project_id)))
+        .with("stack", Some(stack))
+        .with("allow_self", Some(allow_self))
+        .with("approvers", approvers)
+        .with("covers", covers)
+        .build()
 }
 
 /// Fetches a stack's requirement for approval, if it has one.

@@ -1,7 +1,7 @@
 //! Lists, shows and compares a formation's revisions: the versions of its template that were deployed.
 
 use super::answer::read_as;
-use super::basics::{borrowed, page_query, show, show_at};
+use super::basics::show_at;
 use super::formation::path;
 use crate::args::{DiffFormationRevisions, FormationEvents, FormationId, FormationRevision};
 use crate::error::CommandError;
@@ -9,13 +9,12 @@ use crate::exit::Exit;
 use crate::session::Session;
 use crate::ui::diff::DIFF_TIMEOUT;
 use crate::ui::json;
-use formwork_api::HttpMethod;
 use serde_json::Value;
 use similar::TextDiff;
 
 pub(crate) async fn list(session: &Session, arguments: &FormationEvents) -> Result<Exit, CommandError> {
     let path = format!("{}/revisions", path(&arguments.formation));
-    show(session, HttpMethod::Get, &path, &borrowed(&page_query(&arguments.page)), None).await
+    super::basics::list(session, &path, &arguments.page).await
 }
 
 pub(crate) async fn get(session: &Session, arguments: &FormationRevision) -> Result<Exit, CommandError> {

@@ -1,6 +1,6 @@
 //! Users, logins and the audit log: one request each.
 
-use super::basics::{borrowed, page_query, show};
+use super::basics::{list_where, show};
 use super::request::list_flag;
 use crate::args::{AttachUserPolicies, CreateUser, Credentials, ListAuditEntries, Login};
 use crate::error::CommandError;
@@ -46,11 +46,9 @@ pub(crate) async fn attach(session: &Session, arguments: &AttachUserPolicies) ->
 
 /// Prints a page of the audit log.
 pub(crate) async fn audit(session: &Session, arguments: &ListAuditEntries) -> Result<Exit, CommandError> {
-    let mut query = page_query(&arguments.page);
-    query.extend(arguments.project_id.iter().map(|project| ("project_id".to_owned(), project.clone())));
-    query.extend(arguments.action.iter().map(|action| ("action".to_owned(), action.clone())));
     let path = if arguments.action.is_some() { "/audit-log" } else { "/audit" };
-    show(session, HttpMethod::Get, path, &borrowed(&query), None).await
+    let filters = [("project_id", arguments.project_id.as_deref()), ("action", arguments.action.as_deref())];
+    list_where(session, path, &arguments.page, &filters).await
 }
 
 /// The JSON body with a username and a password. Without a flag for it, the password is read from standard input.

@@ -1,7 +1,7 @@
 //! `inventory` lists the state, `discover` finds unmanaged objects, and `sync` refreshes the state from live objects.
 
 use crate::args::{Consumer, DEFAULT_FORMA, FormaDiscover, FormaSync, Inventory, InventoryList, VarFiles};
-use crate::commands::answer::{print_decoded, print_output, query_source, send_request};
+use crate::commands::answer::{given_query, print_decoded, print_output, query_source, send_request};
 use crate::commands::unread::Gaps;
 use crate::commands::{known_project, stacks};
 use crate::error::CommandError;
@@ -25,9 +25,10 @@ pub(crate) async fn inventory(session: &Session, command: &Inventory) -> Result<
         Inventory::Generators(arguments) => ("/generators", arguments),
     };
     let arguments = &list.of;
-    let project = arguments.project_id.iter().map(|project| ("project_id", project.as_str()));
-    let wanted = arguments.query.iter().map(|query| ("query", query.as_str()));
-    let parameters: Vec<(&str, &str)> = project.chain(wanted).collect();
+    let parameters = given_query(&[
+        ("project_id", arguments.project_id.as_deref()),
+        ("query", arguments.query.as_deref()),
+    ]);
     let source = query_source(arguments.query.as_deref().unwrap_or_default());
     let mut found = send_request(session, HttpMethod::Get, path, &parameters, None, &source).await?;
     if let Some(items) = found.as_array_mut() {

@@ -4,7 +4,7 @@
 
 use super::work::{PlanWorkflow, StateEdit};
 use crate::args::{Consumer, State, StateApproval, StateScope};
-use crate::commands::answer::{get, print_output};
+use crate::commands::answer::{get, given_query, print_output};
 use crate::commands::{formation_name, stacks};
 use crate::error::CommandError;
 use crate::exit::Exit;
@@ -25,7 +25,7 @@ pub(crate) async fn state(session: &Session, command: &State) -> Result<Exit, Co
     let project = scope.project_id.as_deref();
     match command {
         State::List { stack, formations, .. } => {
-            let mut entries = fetch(session, [("project_id", project), ("stack", stack.as_deref())]).await?;
+            let mut entries = fetch(session, &[("project_id", project), ("stack", stack.as_deref())]).await?;
             // Machine output includes the resources of formations (deployed templates) only with `--formations`.
             if *formations || scope.output.output_consumer == Consumer::Human {
                 let all = of_formations(session, project, stack.as_deref()).await?;
@@ -172,16 +172,15 @@ async fn entries(
             "the resource's name is empty; `state list` shows the names".to_owned(),
         ));
     }
-    fetch(session, [("project_id", project), ("address", address), ("formation_id", formation_id)]).await
+    fetch(session, &[("project_id", project), ("address", address), ("formation_id", formation_id)]).await
 }
 
 /// Fetches state entries with those parameters that have a value.
-async fn fetch<const N: usize>(
+async fn fetch(
     session: &Session,
-    query: [(&str, Option<&str>); N],
+    query: &[(&str, Option<&str>)],
 ) -> Result<Vec<(StateEntry, Value)>, CommandError> {
-    let query: Vec<_> = query.into_iter().filter_map(|(name, value)| Some((name, value?))).collect();
-    match get(session, "/state", &query).await? {
+    match get(session, "/state", &given_query(query)).await? {
         Value::Array(entries) => entries.into_iter().map(|json| Ok((decode(&json)?, json))).collect(),
         _ => Ok(Vec::new()),
     }
