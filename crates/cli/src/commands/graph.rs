@@ -1,7 +1,7 @@
 //! `graph`: prints the dependency graph of a forma or a template.
 
-use super::request::required_template;
-use crate::args::{Graph, GraphFormat, TemplateArgs};
+use super::request::{required_template, template_in};
+use crate::args::{Graph, GraphFormat};
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::session::Session;
@@ -14,9 +14,7 @@ pub(crate) async fn run(session: &Session, arguments: &Graph) -> Result<Exit, Co
         return super::forma::graph(session, arguments, file).await;
     }
     let source = match &arguments.file {
-        Some(file) => {
-            required_template(&TemplateArgs { template_file: Some(file.clone()), ..Default::default() })?
-        }
+        Some(file) => template_in(file)?,
         None => required_template(&arguments.template)?,
     };
     let body = json!({ "template": source.text });

@@ -9,11 +9,12 @@ use formwork_client::error::FileError;
 use formwork_client::files::{json_problem, read, read_text};
 use formwork_core_model::{SourceFile, SourceMap};
 use formwork_diagnostics::text::decode;
-use formwork_formation::{lost_digits, redacted_source};
+use formwork_formation::{Document, Limits, lost_digits, redacted_source};
 use formwork_platform::Platform;
 use serde_json::{Map, Value};
 use std::fs::File;
 use std::io;
+use std::path::Path;
 
 /// The size limit of a template, in bytes. The server has the same limit.
 const MAX_TEMPLATE: u64 = 16 << 20;
@@ -72,7 +73,7 @@ pub(crate) fn required_template(arguments: &TemplateArgs) -> Result<SourceText, 
 /// The error for a file that cannot be parsed as a template, including one that a request cannot carry (not UTF-8, or
 /// with U+0000). It has the diagnostic and location that the server would report for these bytes.
 pub(super) fn unreadable(name: &str, bytes: &[u8]) -> CommandError {
-    let parsed = formwork_formation::parse(name, bytes, &formwork_formation::Limits::default());
+    let parsed = formwork_formation::parse(name, bytes, &Limits::default());
     // The quoted line may contain a credential, so mask it.
     let text = String::from_utf8_lossy(bytes);
     let masked = redacted_source(text.trim_start_matches('\u{feff}'), &*Platform::catalog()).into_owned();
@@ -140,4 +141,15 @@ impl Body {
     pub(crate) fn build(self) -> Value {
         Value::Object(self.0)
     }
+}
+
+/// Reads the template in a file, or on standard input for `-`.
+pub(super) fn template_in(file: &Path) -> Result<SourceText, CommandError> {
+    required_template(&TemplateArgs { template_file: Some(file.into()), ..TemplateArgs::default() })
+}
+
+/// Parses a template. The error shows its text with the secrets masked.
+pub(super) fn parse_template(SourceText { name, text }: &SourceText) -> Result<Document, CommandError> {
+    formwork_formation::parse(name, text.as_bytes(), &Limits::default())
+        .map_err(|_| unreadable(name, text.as_bytes()))
 }

@@ -4,8 +4,8 @@
 
 use super::findings::Findings;
 use super::sharing::{self, Sharing};
-use crate::args::{self, Drift, TemplateArgs};
-use crate::commands::request::{Body, required_template, unreadable};
+use crate::args::{self, Drift};
+use crate::commands::request::{Body, parse_template, template_in, unreadable};
 use crate::commands::{forma, template_values};
 use crate::context::context;
 use crate::error::{CommandError, SourceText};
@@ -22,7 +22,7 @@ use formwork_client::forma::{
 };
 use formwork_core_model::SourceRange;
 use formwork_forma::Forma;
-use formwork_formation::{Document, Limits};
+use formwork_formation::Document;
 use std::path::{Path, PathBuf};
 
 /// A loaded source file, which can be planned and edited.
@@ -292,10 +292,8 @@ impl ParsedSource {
 
     /// Reads and parses a template.
     fn template(file: &Path) -> Result<Self, CommandError> {
-        let source =
-            required_template(&TemplateArgs { template_file: Some(file.into()), ..TemplateArgs::default() })?;
-        let document = formwork_formation::parse(&source.name, source.text.as_bytes(), &Limits::default());
-        let document = document.map_err(|_| unreadable(&source.name, source.text.as_bytes()))?;
+        let source = template_in(file)?;
+        let document = parse_template(&source)?;
         Ok(Self::Template(source, document))
     }
 }

@@ -7,12 +7,12 @@ use super::template_plan::{self, SavedPlan};
 use super::template_safeguards::DeclaredResources;
 use super::work::{PlanWorkflow, Route};
 use super::{project_flag, selection};
-use crate::args::{FormaApply, FormaDestroy, TemplateArgs};
+use crate::args::{FormaApply, FormaDestroy};
 use crate::commands::answer::send_request;
 use crate::commands::deploy::unknown_outcomes;
 
 use crate::commands::formation_name::{self, StoredFormation};
-use crate::commands::request::{Body, required_template};
+use crate::commands::request::{Body, template_in};
 use crate::commands::template_values;
 use crate::context::context;
 use crate::error::{CommandError, SourceText};
@@ -84,7 +84,7 @@ pub(super) async fn apply(
         ("--readdress", !arguments.readdress.is_empty()),
         ("--on-dependents cascade", arguments.on_dependents() == OnDependents::Cascade),
     ])?;
-    let template = read(file)?;
+    let template = template_in(file)?;
     let name = required_name(arguments.stack.as_deref())?;
     let var_files = &arguments.forma.var_files;
     let properties = arguments.forma.property.as_slice();
@@ -423,11 +423,6 @@ async fn check_saved(
 ) -> Result<Value, CommandError> {
     let path = format!("{}/check", saved.path());
     send_request(session, HttpMethod::Post, &path, &[], Some(&json!({ "name": saved.name })), sources).await
-}
-
-/// Reads a template from a file, or from standard input for `-`.
-pub(super) fn read(file: &Path) -> Result<SourceText, CommandError> {
-    required_template(&TemplateArgs { template_file: Some(file.into()), ..TemplateArgs::default() })
 }
 
 /// The source map from which errors quote a template, with its credentials masked.

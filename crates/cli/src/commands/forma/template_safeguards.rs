@@ -3,12 +3,11 @@
 //! The server enforces only the deletion policies that were deployed, and the file may have newer ones.
 
 use super::template;
-use crate::commands::request::unreadable;
+use crate::commands::request::{parse_template, template_in};
 use crate::error::CommandError;
 use formwork_api::view::{Change, decode};
 use formwork_api::{ApiError, ErrorDetail, ShownAction};
 use formwork_core_model::ErrorCode;
-use formwork_formation::Limits;
 use serde_json::{Map, Value};
 use std::path::Path;
 use std::sync::Arc;
@@ -30,9 +29,7 @@ impl DeclaredResources {
             ));
             return Ok(Self::default());
         }
-        let source = template::read(file)?;
-        let document = formwork_formation::parse(&source.name, source.text.as_bytes(), &Limits::default())
-            .map_err(|_| unreadable(&source.name, source.text.as_bytes()))?;
+        let document = parse_template(&template_in(file)?)?;
         Ok(Self(document.value["resources"].as_object().cloned().unwrap_or_default()))
     }
 

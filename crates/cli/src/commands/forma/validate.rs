@@ -6,7 +6,7 @@ use super::template_plan::locate_details;
 use crate::args::{DEFAULT_FORMA, Validate};
 use crate::commands::answer::{print_output, response_body, send_request};
 use crate::commands::language::{self, Language};
-use crate::commands::request::Body;
+use crate::commands::request::{Body, template_in};
 use crate::commands::template_values;
 use crate::context::context;
 use crate::error::CommandError;
@@ -201,7 +201,7 @@ fn query(flag: &'static str, arguments: &Validate) -> Vec<(&'static str, &'stati
 
 /// Has the server validate a template, and prints the warnings. An invalid template is an error.
 async fn validate_template(session: &Session, arguments: &Validate, file: &Path) -> Result<(), CommandError> {
-    let source = template::read(file)?;
+    let source = template_in(file)?;
     let parameters =
         template_values::template_parameters(&source, &arguments.forma.var_files, &arguments.forma.property)?;
     let body =
