@@ -2,7 +2,7 @@
 //!
 //! Such a command has a [`Supervision`], which checks its forma and receives its plan.
 
-use super::work::{PlanWorkflow, Route, plan_text};
+use super::work::{PlanWorkflow, Route, plan_text, warns_of};
 use super::{plan_file, selection};
 use crate::error::CommandError;
 use crate::exit::Exit;
@@ -41,8 +41,7 @@ impl PlanWorkflow<'_> {
         }
         request.plan_out = false;
         // If the plan needs approval, prepare the request with which the assistant can submit it.
-        let needs_review =
-            warnings.iter().any(|warning| warning.precise_code() == Some(ErrorCode::NeedsApproval.as_str()));
+        let needs_review = warns_of(&planned, ErrorCode::NeedsApproval);
         let review =
             needs_review.then(|| self.review_request(session, request, None, &planned)).transpose()?;
         answer["plan_file"].take();

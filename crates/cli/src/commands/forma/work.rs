@@ -11,7 +11,7 @@ use super::{plan_file, plan_scope, selection, terraform_json};
 use crate::args::{
     Consumer, FormaApply, FormaDecisions, FormaDestroy, FormaOutput, Layout, StateApproval, StateScope,
 };
-use crate::commands::answer::{response_body, send_request};
+use crate::commands::answer::{print_output, response_body, send_request};
 use crate::commands::applied_outputs;
 use crate::commands::apply_report::{ApplyReport, PlannedStacks};
 use crate::commands::confirmation::require_terminal;
@@ -29,11 +29,14 @@ use crate::ui::progress::NextStep;
 use crate::ui::prompt::{answers_yes, is_attended};
 use crate::ui::{declared_values, error, plan, plan_report, plan_stacks, say};
 use formwork_api::view::{FormaResult, decode};
-use formwork_api::{ErrorDetail, FormaCommand, Operation, ShownAction, TransportError};
+use formwork_api::{
+    ErrorDetail, FormaCommand, Operation, Rollback, Rotation, ShownAction, StateCommand, StateMove,
+    TransportError,
+};
 use formwork_client::project::id::Source;
 
 use formwork_core_model::{ErrorCode, OperationStatus, Severity, SourceMap};
-use serde_json::Value;
+use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
@@ -51,46 +54,32 @@ pub(super) enum Route {
 /// A change that is planned from the state alone.
 #[derive(Clone)]
 pub(super) enum StateEdit {
-    Move(formwork_api::StateMove),
-    Remove(formwork_api::StateCommand),
-    RollBack(formwork_api::Rollback),
-    Rotate(formwork_api::Rotation),
+    Move(StateMove),
+    Remove(StateCommand),
+    RollBack(Rollback),
+    Rotate(Rotation),
 }
 
 impl StateEdit {
     /// Returns the edit's path and body, with the request's `simulate` and `plan_hash`.
     fn into_request(self, request: &FormaCommand) -> (&'static str, Value) {
+        let simulate = request.simulate;
+        let plan_hash = request.plan_hash.clone();
         match self {
-            Self::Move(mut body) => {
-                body.simulate = request.simulate;
-                body.plan_hash.clone_from(&request.plan_hash);
-                ("/state/move", serde_json::json!(body))
-            }
-            Self::Remove(mut body) => {
-                body.simulate = request.simulate;
-                body.plan_hash.clone_from(&request.plan_hash);
-                ("/state/remove", serde_json::json!(body))
-            }
-            Self::RollBack(mut body) => {
-                body.simulate = request.simulate;
-                body.plan_hash.clone_from(&request.plan_hash);
-                ("/rollback", serde_json::json!(body))
-            }
-            Self::Rotate(mut body) => {
-                body.simulate = request.simulate;
-                body.plan_hash.clone_from(&request.plan_hash);
-                ("/rotate", serde_json::json!(body))
-            }
+            Self::Move(body) => ("/state/move", json!(StateMove { simulate, plan_hash, ..body })),
+            Self::Remove(body) => ("/state/remove", json!(StateCommand { simulate, plan_hash, ..body })),
+            Self::RollBack(body) => ("/rollback", json!(Rollback { simulate, plan_hash, ..body })),
+            Self::Rotate(body) => ("/rotate", json!(Rotation { simulate, plan_hash, ..body })),
         }
     }
 
     /// The edit as the body of a request that submits it for review.
     fn proposal(&self) -> Value {
         match self {
-            Self::Move(body) => serde_json::json!({ "state_move": body }),
-            Self::Remove(body) => serde_json::json!({ "state_remove": body }),
-            Self::RollBack(body) => serde_json::json!({ "rollback": body }),
-            Self::Rotate(body) => serde_json::json!({ "rotation": body }),
+            Self::Move(body) => json!({ "state_move": body }),
+            Self::Remove(body) => json!({ "state_remove": body }),
+            Self::RollBack(body) => json!({ "rollback": body }),
+            Self::Rotate(body) => json!({ "rotation": body }),
         }
     }
 }
@@ -377,7 +366,7 @@ impl<'a> PlanWorkflow<'a> {
                 return Err(CommandError::Argument("nothing was done. Pass `--yes` to go on".to_owned()));
             }
         }
-        let response = serde_json::json!({ "command_id": operation });
+        let response = json!({ "command_id": operation });
         let started = StartedRequest { response, ..StartedRequest::default() };
         self.finish(session, request, started, report).await.map(Some)
     }
@@ -417,9 +406,7 @@ impl<'a> PlanWorkflow<'a> {
         if is_waiting {
             response["changes_required"] = true.into();
         }
-        if self.is_machine() {
-            print(&response, self.output.output_schema)?;
-        }
+        self.print_for_machine(&response)?;
         Ok(if changed || is_waiting { Exit::Changes } else { Exit::Done })
     }
 
@@ -448,7 +435,7 @@ impl<'a> PlanWorkflow<'a> {
     /// operation, and `--submit` finds nothing to review.
     fn is_needless_guarded_deploy(&self, planned: &FormaResult) -> bool {
         matches!(&self.route, Route::Formation(change) if change.updated_id().is_some())
-            && needs_approval(planned)
+            && warns_of(planned, ErrorCode::NeedsApproval)
             && planned.plan.refusals.is_empty()
             && self.options.decisions.is_empty()
             && !planned.changes_required
@@ -490,7 +477,7 @@ impl<'a> PlanWorkflow<'a> {
                     let read = parked.put_back(request.forma.get_or_insert_default());
                     read.map_err(CommandError::reading(std::env::temp_dir()))?;
                 }
-                serde_json::json!({ "command": request })
+                json!({ "command": request })
             }
         };
         body["plan_hash"] = planned.plan.plan_hash.clone().into();
@@ -532,11 +519,9 @@ impl<'a> PlanWorkflow<'a> {
         mut response: Value,
         reason: &ErrorDetail,
     ) -> Result<Exit, CommandError> {
-        response["plan"]["refusals"] = serde_json::json!([reason]);
+        response["plan"]["refusals"] = json!([reason]);
         self.show(request, &decode(&response)?, &Arc::default())?;
-        if self.is_machine() {
-            print(&response, self.output.output_schema)?;
-        }
+        self.print_for_machine(&response)?;
         crate::ui::notice::warn(&format!("this plan is outdated, and cannot be applied: {}", reason.message));
         Ok(Exit::Done)
     }
@@ -777,6 +762,10 @@ impl<'a> PlanWorkflow<'a> {
         self.output.output_consumer == Consumer::Machine
     }
 
+    fn print_for_machine(&self, response: &Value) -> Result<(), CommandError> {
+        print_output(self.output, response, || Ok(()))
+    }
+
     /// The next step to suggest if the operation fails.
     fn retry_advice(&self, request: &FormaCommand) -> NextStep<'_> {
         // A partly applied plan is outdated.
@@ -827,24 +816,20 @@ fn note_unmatched_query(planned: &FormaResult) {
 
 /// Whether the plan warns that a target leads to another cluster or account than before.
 fn takes_target_over(planned: &FormaResult) -> bool {
-    planned
-        .plan
-        .warnings
-        .iter()
-        .any(|warning| warning.precise_code() == Some(ErrorCode::WrongCluster.as_str()))
-}
-
-fn needs_approval(planned: &FormaResult) -> bool {
-    let warnings = &planned.plan.warnings;
-    warnings.iter().any(|warning| warning.precise_code() == Some(ErrorCode::NeedsApproval.as_str()))
+    warns_of(planned, ErrorCode::WrongCluster)
 }
 
 /// Whether a plan needs approval and updates only the stored record of an object that already matches its declaration.
 /// That is not shown as a change.
 fn records_with_approval(planned: &FormaResult) -> bool {
     let changes = &planned.plan.changes;
-    needs_approval(planned)
+    warns_of(planned, ErrorCode::NeedsApproval)
         && changes
             .iter()
             .any(|change| change.action == "no-op" && change.effect.shown_action == ShownAction::Record)
+}
+
+/// Whether the plan has a warning with this precise code.
+pub(super) fn warns_of(planned: &FormaResult, code: ErrorCode) -> bool {
+    planned.plan.warnings.iter().any(|warning| warning.precise_code() == Some(code.as_str()))
 }
