@@ -166,12 +166,11 @@ impl Import<'_> {
         let Evaluated { mut forma, mut drawn } = self.evaluate(lookups)?;
         super::sent_code::send(self.session, &forma, self.arguments.project_id.as_deref()).await?;
         // Built before the adoptions are attached, for the final plan.
-        let mut plain = self.command(&forma);
+        let mut plain = apply_command(self.arguments, &forma);
         let (adoptions, tally) = self.adoptions(&forma, is_new)?;
         forma.selection.adopt = adoptions;
-        let adopted = self
-            .work(self.arguments.simulate)?
-            .run(self.session, self.command(&forma), Arc::clone(&drawn))
+        let adopted = workflow(self.arguments, &self.main, self.arguments.simulate)?
+            .run(self.session, apply_command(self.arguments, &forma), Arc::clone(&drawn))
             .await;
         if self.arguments.simulate || !matches!(adopted, Ok(Exit::Done)) {
             return incomplete(adopted);
@@ -185,7 +184,7 @@ impl Import<'_> {
             && Box::pin(self.settle_doubts(root, lookups, translation, &plain)).await?
         {
             let revised = self.evaluate(lookups)?;
-            plain = self.command(&revised.forma);
+            plain = apply_command(self.arguments, &revised.forma);
             drawn = revised.drawn;
             // The stack has recorded the rejected arguments. A plan that changes no object is run, to record the new ones.
             let planned = Box::pin(self.plan_quietly(&plain)).await?;
@@ -194,7 +193,11 @@ impl Import<'_> {
             }
         }
         note(&format!("\n{} Planning {}:", tally.summary(&self.arguments.stack), self.main.display()));
-        let work = PlanWorkflow { verb: "plan", yes: true, ..self.work(plain.plan_hash.is_none())? };
+        let work = PlanWorkflow {
+            verb: "plan",
+            yes: true,
+            ..workflow(self.arguments, &self.main, plain.plan_hash.is_none())?
+        };
         let planned = work.run(self.session, plain, drawn).await?;
         note(&self.advice(planned == Exit::Changes, &self.secrets()));
         Ok(Exit::Done)
@@ -261,14 +264,6 @@ impl Import<'_> {
         let relative =
             relative_source(&self.arguments.out, &self.input.directory).map_err(ModuleError::from)?;
         Ok(relative.trim_end_matches('/').to_owned())
-    }
-
-    fn command(&self, forma: &Forma) -> FormaCommand {
-        apply_command(self.arguments, forma)
-    }
-
-    fn work(&self, simulate: bool) -> Result<PlanWorkflow<'static>, CommandError> {
-        workflow(self.arguments, &self.main, simulate)
     }
 
     /// The closing message: the things that a state file cannot provide, and the next steps.

@@ -67,11 +67,7 @@ impl Providers {
         for (instance, type_name) in state.instances.iter().zip(&self.types) {
             let plugin = self.plugin(&instance.provider);
             if let (Entry::Vacant(place), Some(entry)) = (schemas.entry(type_name), plugin.entry(type_name)) {
-                place.insert(
-                    plugin
-                        .type_schema(entry)
-                        .map_err(|error| CommandError::Unavailable(error.to_string()))?,
-                );
+                place.insert(plugin.type_schema(entry).map_err(unreadable)?);
             }
         }
         let blocks: Vec<_> = self.types.iter().map(|type_name| &schemas[type_name].block).collect();
@@ -106,4 +102,9 @@ impl Providers {
     pub(super) fn plugin(&self, config: &ProviderConfig) -> &Installed {
         &self.plugins[&config.source]
     }
+}
+
+/// The error for an installed provider whose files cannot be read.
+pub(super) fn unreadable(error: impl std::fmt::Display) -> CommandError {
+    CommandError::Unavailable(error.to_string())
 }

@@ -1,7 +1,7 @@
 //! Reads the Terraform root module that `--source` names, and installs the modules and providers that it uses.
 
 use super::note;
-use super::providers::Providers;
+use super::providers::{Providers, unreadable};
 use super::source::{DEFAULT_WORKSPACE, Input};
 use crate::args::ImportTerraform;
 use crate::commands::module::{self, AddedModule};
@@ -310,8 +310,7 @@ impl Root {
         let Some(config) = self.configs.get(provider) else { return Ok(()) };
         let plugin = providers.plugin(config);
         let Some(entry) = plugin.provider_entry(kind, provider_type) else { return Ok(()) };
-        let block =
-            plugin.type_schema(entry).map_err(|error| CommandError::Unavailable(error.to_string()))?.block;
+        let block = plugin.type_schema(entry).map_err(unreadable)?.block;
         let import = format!("@{}/{}", plugin.settings.plugin, entry.names.module);
         self.classes.insert(key, Class { import, name: entry.names.class().to_owned(), block });
         Ok(())

@@ -1,7 +1,7 @@
 //! Chooses a target for each provider configuration, which a Terraform state names but does not describe.
 
 use super::note;
-use super::providers::Providers;
+use super::providers::{Providers, unreadable};
 use super::root::Root;
 use super::source::Input;
 use crate::args::ImportTerraform;
@@ -49,7 +49,7 @@ pub(super) async fn choose(
     for config in configs {
         let name = config.to_string();
         let plugin = providers.plugin(config);
-        let block = plugin.provider_block().map_err(|error| CommandError::Unavailable(error.to_string()))?;
+        let block = plugin.provider_block().map_err(unreadable)?;
         let has_keys = !block.attributes.is_empty() || !block.blocks.is_empty();
         let has_block = root.is_some_and(|root| root.has_block(&name));
         let namespace = &plugin.settings.namespace;

@@ -4,8 +4,9 @@
 //! fail or differ are recorded as corrections, and the next draft replaces them. A provider may store an argument in a form
 //! of its own, so one that differs is replaced only if a plan of the adopted object changes it.
 
+use super::providers::unreadable;
 use super::root::Root;
-use super::{Import, VERB, console, load_forma, note, targets, write_main};
+use super::{Import, VERB, console, load_forma, note, targets, workflow, write_main};
 use crate::args::VarFiles;
 use crate::commands::answer::{get_as, project_query};
 use crate::commands::{module, project};
@@ -212,7 +213,11 @@ impl Import<'_> {
     /// The plan of a request, which is not shown.
     pub(super) async fn plan_quietly(&self, request: &FormaCommand) -> Result<FormaResult, CommandError> {
         let request = FormaCommand { simulate: true, ..request.clone() };
-        Ok(decode(&self.work(true)?.submit(self.session, &request, None, &Arc::default()).await?)?)
+        Ok(decode(
+            &workflow(self.arguments, &self.main, true)?
+                .submit(self.session, &request, None, &Arc::default())
+                .await?,
+        )?)
     }
 
     /// Translates the root module with the corrections so far.
@@ -283,10 +288,8 @@ impl Import<'_> {
     /// Writes a file beside the forma, and returns its path.
     fn write_beside(&self, name: &str, text: &str) -> Result<PathBuf, CommandError> {
         let path = self.arguments.out.join(name);
-        match formwork_files::rewrite(&path, text.as_bytes()) {
-            Ok(()) => Ok(path),
-            Err(source) => Err(CommandError::Write { path, source }),
-        }
+        formwork_files::rewrite(&path, text.as_bytes()).map_err(CommandError::writing(&path))?;
+        Ok(path)
     }
 
     /// The outputs of the existing stacks, if the state has read those of another state.
@@ -338,8 +341,7 @@ impl Import<'_> {
             targets::choose(self.session, self.arguments, &self.input, &self.providers, Some(root)).await?;
         let to_target = |(config, label): (&ProviderConfig, &String)| {
             let plugin = self.providers.plugin(config);
-            let block =
-                plugin.provider_block().map_err(|error| CommandError::Unavailable(error.to_string()))?;
+            let block = plugin.provider_block().map_err(unreadable)?;
             let new = chosen.new.iter().find(|target| target.label == *label);
             let settings = new.map(|target| target.config.as_object().cloned().unwrap_or_default());
             Ok((
