@@ -28,8 +28,7 @@ pub(crate) async fn extract(session: &Session, arguments: &FormaExtract) -> Resu
     let to_destination =
         |path| Destination::from_path(path, arguments.output_schema, arguments.split.is_some());
     let target = arguments.target.as_deref().map(to_destination).transpose()?;
-    let target =
-        target.map(|destination| Destination { project_id: arguments.project_id.as_ref(), ..destination });
+
     let parameters = [
         ("project_id", arguments.project_id.clone()),
         ("query", arguments.query.clone()),
@@ -48,7 +47,8 @@ pub(crate) async fn extract(session: &Session, arguments: &FormaExtract) -> Resu
         .map_err(|error| CommandError::Argument(format!("cannot read the server's response: {error}")))?;
     let message = match target {
         Some(target) => {
-            let target = Destination { provider_versions, ..target };
+            let target =
+                Destination { project_id: arguments.project_id.as_ref(), provider_versions, ..target };
             let is_new_project = target.format == ExtractAs::Pkl && !is_project(target.directory);
             let summary = target.write(&written, arguments.yes).await?;
             if is_new_project {
@@ -136,14 +136,15 @@ impl<'a> Destination<'a> {
 
     /// Interprets `path` as the main file if it has the extension of any output format, and otherwise as a directory.
     fn from_path(path: &'a Path, format: ExtractAs, is_split: bool) -> Result<Self, CommandError> {
+        let in_directory = Self {
+            directory: path,
+            file: None,
+            format,
+            project_id: None,
+            provider_versions: BTreeMap::new(),
+        };
         if path.is_dir() || !ExtractAs::value_variants().iter().any(|any| has_extension(path, *any)) {
-            return Ok(Self {
-                directory: path,
-                file: None,
-                format,
-                project_id: None,
-                provider_versions: BTreeMap::new(),
-            });
+            return Ok(in_directory);
         }
         if !has_extension(path, format) {
             let path = path.display();
@@ -156,13 +157,7 @@ impl<'a> Destination<'a> {
             return Err(CommandError::Argument("`--split` needs a directory, not a file".to_owned()));
         }
         let directory = path.parent().filter(|parent| !parent.as_os_str().is_empty());
-        Ok(Self {
-            directory: directory.unwrap_or(Path::new(".")),
-            file: Some(path),
-            format,
-            project_id: None,
-            provider_versions: BTreeMap::new(),
-        })
+        Ok(Self { directory: directory.unwrap_or(Path::new(".")), file: Some(path), ..in_directory })
     }
 
     /// Writes the files, and returns the message for the user.
@@ -184,8 +179,7 @@ impl<'a> Destination<'a> {
         if let Some(path) = paths.iter().find(|path| !overwrite && path.symlink_metadata().is_ok()) {
             return Err(CommandError::Exists { path: path.clone(), flag: "--yes" });
         }
-        let failed = |source| CommandError::Write { path: self.directory.to_owned(), source };
-        fs::create_dir_all(self.directory).map_err(failed)?;
+        fs::create_dir_all(self.directory).map_err(CommandError::writing(self.directory))?;
         let first = if self.format == ExtractAs::Pkl { self.make_project(written).await? } else { None };
         for (path, file) in paths.iter().zip(&written.files) {
             let failed = |source| CommandError::Write { path: path.clone(), source };
