@@ -8,11 +8,12 @@ use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::session::Session;
 use crate::ui::hint;
+use crate::ui::prompt::is_attended;
 use crate::ui::{command as shown, say};
 use formwork_api::view::decode;
 use formwork_api::{CancelCommands, CanceledCommands, CommandStatuses, HttpMethod};
 use serde_json::Value;
-use std::io::{IsTerminal as _, Write as _};
+use std::io::Write as _;
 
 pub(crate) async fn run(session: &Session, command: &Commands) -> Result<Exit, CommandError> {
     match command {
@@ -182,7 +183,7 @@ pub(crate) async fn cancel(session: &Session, arguments: &Cancel) -> Result<Exit
 
 /// Asks the user to confirm a forced cancel, which skips the rollback.
 fn confirm_force() -> Result<bool, CommandError> {
-    if !std::io::stdin().is_terminal() || !std::io::stderr().is_terminal() {
+    if !is_attended() {
         return Err(CommandError::Argument(
             "cannot ask for confirmation: not a terminal. Pass `--yes` to run `cancel --force`".to_owned(),
         ));

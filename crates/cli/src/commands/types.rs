@@ -1,10 +1,11 @@
 //! `types`: searches the types of the project and of the installed plugins, and describes one.
 
-use crate::args::{Consumer, Types};
+use super::answer::print_output;
+use crate::args::Types;
 use crate::context::context;
 use crate::error::CommandError;
 use crate::exit::Exit;
-use crate::ui::{json, machine, notice, types as page};
+use crate::ui::{json, notice, types as page};
 use formwork_client::types::{self, AvailableTypes};
 use formwork_type_catalog::{Catalog, DescribeError, Description, Entry, Matches, Nesting};
 use serde_json::{Value, json};
@@ -82,11 +83,7 @@ fn document(catalog: &Catalog, entries: &[&Entry], description: Option<&Descript
 }
 
 fn print(arguments: &Types, document: &Value, text: &str) -> Result<Exit, CommandError> {
-    if arguments.output.output_consumer == Consumer::Machine {
-        machine::print(document, arguments.output.output_schema)?;
-    } else {
-        json::print_text(text)?;
-    }
+    print_output(&arguments.output, document, || json::print_text(text))?;
     Ok(Exit::Done)
 }
 

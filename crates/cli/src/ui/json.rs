@@ -30,3 +30,8 @@ pub(crate) fn print_text(text: &str) -> io::Result<()> {
 pub(crate) fn pretty(value: &Value) -> String {
     text::json(format!("{value:#}"))
 }
+
+/// Prints a command's result: the document with `--json`, and otherwise the page.
+pub(crate) fn print_either(as_json: bool, document: &Value, page: &str) -> io::Result<()> {
+    if as_json { print(document) } else { print_text(&text::lines(page)) }
+}

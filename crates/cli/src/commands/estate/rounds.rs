@@ -4,6 +4,7 @@ use super::request::Request;
 use super::saved::SavedPlan;
 use super::{IS_ASKING, documents};
 use crate::args::{self, Consumer};
+use crate::commands::answer::print_output;
 use crate::commands::apply_report::{ApplyReport, Outcome, PlannedStacks};
 use crate::commands::forma::selection::{drift_error, force_flags};
 use crate::commands::{confirmation, refusals};
@@ -11,7 +12,7 @@ use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::ui::activity::{self, Phase};
 use crate::ui::progress::Progress;
-use crate::ui::{machine, notice, plan, plan_report, prompt, say};
+use crate::ui::{notice, plan, plan_report, prompt, say};
 use formwork_api::view::{FormaResult, decode};
 use formwork_api::{ErrorDetail, ShownAction};
 use formwork_core_model::ErrorCode;
@@ -161,9 +162,7 @@ impl Job<'_> {
         if let Some(path) = self.request.plan_out {
             SavedPlan::write(path, self, round)?;
         }
-        if self.is_machine() {
-            machine::print(&document, self.request.output.output_schema)?;
-        }
+        print_output(self.request.output, &document, || Ok(()))?;
         Ok(if planned.changes_required { Exit::Changes } else { Exit::Done })
     }
 

@@ -54,7 +54,7 @@ pub(crate) use terraform::import_terraform;
 pub(super) use validate::check;
 pub(crate) use validate::validate;
 
-use super::answer::{query_source, request_error, send_request};
+use super::answer::{print_output, query_source, request_error, send_request};
 use super::apply_report::ApplyReport;
 use super::known_project;
 use super::language::{self, Language};
@@ -178,10 +178,8 @@ fn eval_expression(global: &Global, arguments: &FormaEval, expression: &str) -> 
     let text = lookups::on_demand(global, |lookups| {
         Ok(forma::expression(&context().with_lookups(lookups), &input, expression)?)
     })?;
-    match arguments.output.output_consumer {
-        Consumer::Machine => print(&serde_json::json!({ "value": text }), arguments.output.output_schema)?,
-        Consumer::Human => json::print_text(&format!("{}\n", lines(&text)))?,
-    }
+    let document = serde_json::json!({ "value": text });
+    print_output(&arguments.output, &document, || json::print_text(&format!("{}\n", lines(&text))))?;
     Ok(Exit::Done)
 }
 
@@ -521,7 +519,7 @@ async fn load_for_destroy(
 /// Ends a destroy that has nothing left to do, because it has finished an interrupted one.
 pub(crate) fn report_destroyed(arguments: &FormaDestroy, name: &str) -> Result<Exit, CommandError> {
     let no_changes = serde_json::json!({ "changes_required": false, "plan": { "changes": [] } });
-    super::answer::print_output(&arguments.output, &no_changes, || {
+    print_output(&arguments.output, &no_changes, || {
         let name = formwork_diagnostics::clean(name);
         say(format_args!("destroy: `{name}` is destroyed; the interrupted operation had deleted all of it"));
         Ok(())

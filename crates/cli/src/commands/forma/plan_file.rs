@@ -44,9 +44,8 @@ fn write_within(path: &Path, text: &str, limit: u64) -> Result<(), CommandError>
 
 /// Reads a plan file without validating it; the server does that.
 pub(in crate::commands) fn read(path: &Path) -> Result<String, CommandError> {
-    let unread = |source| CommandError::Read { path: path.to_owned(), source };
     // A pipe may never end, and even opening it may block forever.
-    if !fs::metadata(path).map_err(unread)?.is_file() {
+    if !fs::metadata(path).map_err(CommandError::reading(path))?.is_file() {
         return Err(CommandError::NoFile { path: path.to_owned(), stdin_flag: None });
     }
     Ok(read_text(path, LIMIT)?)

@@ -5,7 +5,7 @@ use crate::args::SchemaDiff as Arguments;
 use crate::commands::local_plugins::with_plugins;
 use crate::error::{CommandError, PluginError};
 use crate::exit::Exit;
-use crate::ui::{json, text};
+use crate::ui::json;
 use formwork_client::packages;
 use formwork_forma::Schemas as _;
 use formwork_forma::versions::{SchemaDiff, TypeDiff};
@@ -31,11 +31,11 @@ pub(crate) async fn run(arguments: Arguments) -> Result<Exit, CommandError> {
     };
     let diff = compared.map_err(stopped).and_then(|compared| compared).map_err(PluginError::SchemaDiff)?;
     let diff = filter_types(diff, &arguments.types);
-    if arguments.json {
-        json::print(&serde_json::to_value(&diff).unwrap_or_default())?;
-    } else {
-        json::print_text(&text::lines(&page(&diff, &arguments)))?;
-    }
+    json::print_either(
+        arguments.json,
+        &serde_json::to_value(&diff).unwrap_or_default(),
+        &page(&diff, &arguments),
+    )?;
     Ok(Exit::Done)
 }
 

@@ -7,7 +7,7 @@ use crate::built_in;
 use crate::error::{CommandError, PluginError};
 use crate::exit::Exit;
 use crate::interrupt::until_stopped;
-use crate::ui::{json, say, text};
+use crate::ui::{json, say};
 use formwork_client::project::lock::{Lock, LockedPlugin};
 use formwork_client::session::plugins;
 use formwork_config::{DataDir, Environment};
@@ -101,11 +101,11 @@ async fn install_named(path: &Path, arguments: &PluginInstall) -> Result<(), Com
         }
         _ => {}
     }
-    if arguments.json {
-        json::print(&json!({ "name": name, "version": version, "directory": installed }))?;
-    } else {
-        json::print_text(&text::lines(&message))?;
-    }
+    json::print_either(
+        arguments.json,
+        &json!({ "name": name, "version": version, "directory": installed }),
+        &message,
+    )?;
     if address.is_some_and(|address| address.has_private_parts()) {
         say(format_args!(
             "note: the URL's login and query are not recorded. If the server needs them, others must pass a URL too"

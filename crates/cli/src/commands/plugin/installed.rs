@@ -1,6 +1,7 @@
 //! `plugin list` and `plugin info`: this machine's plugins, as a local server would load them.
 
-use crate::args::{Consumer, PluginInfo, PluginList};
+use crate::args::{PluginInfo, PluginList};
+use crate::commands::answer::print_output;
 use crate::commands::local_plugins::with_plugins;
 use crate::error::{CommandError, PluginError};
 use crate::exit::Exit;
@@ -60,11 +61,8 @@ pub(super) fn print_summaries(
     columns: &[&str],
     arguments: &PluginList,
 ) -> Result<Exit, CommandError> {
-    if arguments.output.output_consumer == Consumer::Machine {
-        crate::ui::machine::print(&Json::from(summaries), arguments.output.output_schema)?;
-        return Ok(Exit::Done);
-    }
-    json::print_text(&table::of_items(columns, &summaries, "no plugins are installed"))?;
+    let shown = table::of_items(columns, &summaries, "no plugins are installed");
+    print_output(&arguments.output, &Json::from(summaries), || json::print_text(&shown))?;
     Ok(Exit::Done)
 }
 

@@ -3,7 +3,7 @@
 use crate::args::PluginPack;
 use crate::error::{CommandError, PluginError};
 use crate::exit::Exit;
-use crate::ui::{json, text};
+use crate::ui::json;
 use formwork_plugin_host::{Packed, pack};
 use serde_json::{Value, json};
 use std::fmt::Write as _;
@@ -14,11 +14,7 @@ pub(super) async fn run(arguments: &PluginPack) -> Result<Exit, CommandError> {
         return Err(PluginError::NotPacked { path: path.clone() }.into());
     }
     let packed = pack(path, programs, platform.as_deref(), output_dir).map_err(PluginError::from)?;
-    if *as_json {
-        json::print(&document(&packed))?;
-    } else {
-        json::print_text(&text::lines(&page(&packed)))?;
-    }
+    json::print_either(*as_json, &document(&packed), &page(&packed))?;
     Ok(Exit::Done)
 }
 

@@ -7,7 +7,7 @@ use crate::error::{CommandError, PluginError};
 use crate::exit::Exit;
 use crate::interrupt::StopRequest;
 use crate::log;
-use crate::ui::{json, say, text};
+use crate::ui::{json, say};
 use formwork_client::session::plugins;
 use formwork_config::{DataDir, Environment, Settings, is_private_variable};
 use formwork_core_model::Json;
@@ -58,11 +58,7 @@ pub(super) async fn run(arguments: PluginTest) -> Result<Exit, CommandError> {
         return Ok(Exit::Interrupted);
     };
     let report = outcome?;
-    if arguments.json {
-        json::print(&document(&staged, &report))?;
-    } else {
-        json::print_text(&text::lines(&page(&staged, &report)))?;
-    }
+    json::print_either(arguments.json, &document(&staged, &report), &page(&staged, &report))?;
     Ok(if report.is_passed() { Exit::Done } else { Exit::Failed })
 }
 

@@ -3,8 +3,8 @@
 use crate::args::PluginVerify;
 use crate::error::{CommandError, PluginError};
 use crate::exit::Exit;
+use crate::ui::json;
 use crate::ui::text::counted;
-use crate::ui::{json, text};
 use formwork_client::packages;
 use formwork_core_model::Json;
 use formwork_diagnostics::clean;
@@ -24,11 +24,7 @@ pub(super) async fn check(directory: &Path) -> Result<Verified, PluginError> {
 
 pub(super) async fn run(arguments: PluginVerify) -> Result<Exit, CommandError> {
     let verified = check(&arguments.path).await?;
-    if arguments.json {
-        json::print(&document(&verified))?;
-    } else {
-        json::print_text(&text::lines(&page(&verified)))?;
-    }
+    json::print_either(arguments.json, &document(&verified), &page(&verified))?;
     Ok(if verified.mistakes.is_empty() { Exit::Done } else { Exit::Failed })
 }
 

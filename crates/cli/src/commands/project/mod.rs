@@ -369,8 +369,7 @@ pub(super) fn with_dependency(text: &str, name: &str) -> Result<String, CommandE
 
 /// Creates a directory if needed, and returns the name of a project in it.
 fn create_directory(directory: &Path) -> Result<String, CommandError> {
-    let failed = |source| CommandError::Write { path: directory.to_owned(), source };
-    fs::create_dir_all(directory).map_err(failed)?;
+    fs::create_dir_all(directory).map_err(CommandError::writing(directory))?;
     Ok(project_id::name_of(directory)?)
 }
 

@@ -49,8 +49,7 @@ pub(crate) struct Root {
 impl Root {
     /// Reads the root in a directory.
     pub(super) fn read(project: &Path, directory: &Path) -> Result<Self, CommandError> {
-        let unreadable = |source| CommandError::Read { path: directory.to_owned(), source };
-        let directory = directory.canonicalize().map_err(unreadable)?;
+        let directory = directory.canonicalize().map_err(CommandError::reading(directory))?;
         let source = relative_source(project, &directory).map_err(ModuleError::from)?;
         let configuration = Configuration::read(&directory).map_err(|error| invalid(&source, &error))?;
         Ok(Self { project: project.to_owned(), directory, source, configuration })
