@@ -74,11 +74,11 @@ pub(super) async fn run(session: &Session, command: &args::Review) -> Result<Exi
                 [required.stack, approvers, covers]
             };
             print_decoded(&scope.output, &found, |all: Vec<ApprovalRequirement>| {
-                json::print_text(&table::render_or_say(
+                table::print(
                     ["Stack", "Approved by", "Covers"],
                     all.into_iter().map(row),
                     "no stack requires approval",
-                ))
+                )
             })?;
         }
         args::Review::Require {

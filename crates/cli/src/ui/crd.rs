@@ -35,12 +35,8 @@ pub(super) fn summarise(resource_type: &str, properties: &mut Vec<PropertyChange
     } else {
         properties[at] = spec;
     }
-    let counts = [(added.len(), "added"), (changed, "changed"), (removed.len(), "removed")];
-    let counts: Vec<String> = counts
-        .iter()
-        .filter(|(count, _)| *count > 0)
-        .map(|(count, what)| format!("{count} {what}"))
-        .collect();
+    let counts =
+        super::text::nonzero([(added.len(), "added"), (changed, "changed"), (removed.len(), "removed")]);
     let whole = canonical(&serde_json::json!([old, new]));
     Some(format!(
         "schema fields: {}{}   {}",

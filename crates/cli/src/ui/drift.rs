@@ -6,7 +6,7 @@ use super::literal;
 use super::partial_text::Marked;
 use super::value_diff::{self, Entry, Line, Tone};
 use crate::ui::style::Styles;
-use crate::ui::text::columns;
+use crate::ui::text::{columns, padded};
 use formwork_api::view::{DriftReport, DriftedProperty, DriftedResource};
 use formwork_api::{PatchOrigin, SourcePlace};
 use formwork_core_model::mask;
@@ -223,23 +223,13 @@ fn widest(texts: impl Iterator<Item = String>) -> usize {
     texts.map(|text| columns(&text)).max().unwrap_or(0)
 }
 
-/// Pads a string to a width in terminal columns. The padding of `format!` counts characters instead.
-fn padded(text: &str, width: usize) -> String {
-    format!("{text}{}", " ".repeat(width.saturating_sub(columns(text))))
-}
-
 /// The numbers of changed, gone and unreadable resources, and of those that were checked.
 fn summary(stacks: &[DriftReport]) -> String {
     let count = |status: &str| {
         stacks.iter().flat_map(|stack| &stack.resources).filter(|resource| resource.status == status).count()
     };
-    let parts = [("changed", "changed"), ("gone", "gone"), ("unreadable", "unreadable")];
-    let mut parts: Vec<_> = parts
-        .into_iter()
-        .map(|(status, words)| (count(status), words))
-        .filter(|(count, _)| *count > 0)
-        .map(|(count, words)| format!("{count} {words}"))
-        .collect();
+    let counts = ["changed", "gone", "unreadable"].map(|status| (count(status), status));
+    let mut parts = super::text::nonzero(counts);
     match stacks.iter().filter(|stack| stack.unapplied || !stack.behind.is_empty()).count() {
         0 => {}
         1 => parts.push("1 stack behind".to_owned()),

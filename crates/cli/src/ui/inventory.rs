@@ -45,21 +45,13 @@ fn without_sync<T>([stack, type_name, label, target, id, ..]: [T; 7]) -> [T; 5] 
 pub(crate) fn print_stacks(found: Vec<FormaStack>) -> io::Result<()> {
     let row =
         |stack: FormaStack| [stack.label, stack.resources.to_string(), stack.description.unwrap_or_default()];
-    json::print_text(&table::render_or_say(
-        ["Label", "Resources", "Description"],
-        found.into_iter().map(row),
-        "no stacks",
-    ))
+    table::print(["Label", "Resources", "Description"], found.into_iter().map(row), "no stacks")
 }
 
 /// Prints a table of targets.
 pub(crate) fn print_targets(found: Vec<FormaTarget>) -> io::Result<()> {
     let row = |target: FormaTarget| [target.label, target.namespace, target.health];
-    json::print_text(&table::render_or_say(
-        ["Label", "Namespace", "Health"],
-        found.into_iter().map(row),
-        "no targets",
-    ))
+    table::print(["Label", "Namespace", "Health"], found.into_iter().map(row), "no targets")
 }
 
 /// Prints a table of policies.
@@ -74,7 +66,7 @@ pub(crate) fn print_policies(found: Vec<FormaPolicy>) -> io::Result<()> {
         ]
     };
     let columns = ["Label", "Type", "AttachedStacks", "Config"];
-    json::print_text(&table::render_or_say(columns, found.into_iter().map(row), "no policies"))
+    table::print(columns, found.into_iter().map(row), "no policies")
 }
 
 /// The lines that say which users have a generator's present value; none if all have it.
@@ -131,7 +123,7 @@ pub(crate) fn print_generators(found: Vec<FormaGenerator>) -> io::Result<()> {
         rows.push([generator.stack, generator.label, last, next, obstacles, users.join(", ")]);
     }
     let columns = ["Stack", "Label", "LastRotation", "NextRotation", "Obstacles", "Users"];
-    json::print_text(&table::render_or_say(columns, rows, "no generators"))?;
+    table::print(columns, rows, "no generators")?;
     if notes.is_empty() {
         return Ok(());
     }

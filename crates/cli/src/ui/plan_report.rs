@@ -74,12 +74,12 @@ fn markdown(planned: &FormaResult, summary: &Summary<'_>, text: &str) -> String 
         .map(|line| format!("{} {}", if line.deletes { '-' } else { '!' }, line.text))
         .collect();
     if !risks.is_empty() {
-        comment += &code_block("diff", &risks.iter().map(String::as_str).collect::<Vec<_>>(), SUMMARY_BYTES);
+        comment += &code_block("diff", &risks, SUMMARY_BYTES);
     }
     let stacks = plan_stacks::aligned(&plan_stacks::lines(&planned.plan, summary, Styles::new()));
     let stacks: Vec<String> = stacks.iter().map(|line| strip_str(line).to_string()).collect();
     if !stacks.is_empty() {
-        comment += &code_block("text", &stacks.iter().map(String::as_str).collect::<Vec<_>>(), STACK_BYTES);
+        comment += &code_block("text", &stacks, STACK_BYTES);
     }
     // With its symbol in the first column, a create is green and a delete is red.
     let lines: Vec<&str> =
@@ -112,8 +112,7 @@ fn markdown(planned: &FormaResult, summary: &Summary<'_>, text: &str) -> String 
     let warnings: Vec<String> = unread.into_iter().chain(others).map(|line| clean(&line)).collect();
     if !warnings.is_empty() {
         comment += "\n#### Warnings\n";
-        comment +=
-            &code_block("text", &warnings.iter().map(String::as_str).collect::<Vec<_>>(), WARNING_BYTES);
+        comment += &code_block("text", &warnings, WARNING_BYTES);
     }
     comment
 }
@@ -132,11 +131,11 @@ fn warning(detail: &Detail) -> String {
 }
 
 /// As many lines as fit in `limit` bytes, in a fence that is longer than any run of backticks in them.
-fn code_block(language: &str, lines: &[&str], limit: usize) -> String {
+fn code_block(language: &str, lines: &[impl AsRef<str>], limit: usize) -> String {
     let mut body = String::new();
     let mut fence = 3;
     let mut shown = 0;
-    for line in lines {
+    for line in lines.iter().map(AsRef::<str>::as_ref) {
         let needed = line.split(|letter| letter != '`').map(|run| run.len() + 1).fold(fence, usize::max);
         if body.len() + line.len() + 2 * needed > limit {
             break;

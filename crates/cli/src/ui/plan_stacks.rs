@@ -2,7 +2,7 @@
 
 use super::plan_summary::{self, Summary};
 use super::style::Styles;
-use super::text::columns;
+use super::text::{columns, padded};
 use formwork_api::view::{Change, Plan};
 use formwork_api::{SettingChange, WaitingForma};
 use formwork_core_model::wording::first_few;
@@ -92,9 +92,7 @@ pub(crate) fn waits_for(waiting: &WaitingForma) -> String {
 pub(super) fn aligned(lines: &[StackLine]) -> Vec<String> {
     let names: Vec<String> = lines.iter().map(|(name, _)| clean(name)).collect();
     let width = names.iter().map(|name| columns(name)).max().unwrap_or(0);
-    let line = |(name, (_, text)): (&String, &StackLine)| {
-        format!("{name}{}   {text}", " ".repeat(width - columns(name)))
-    };
+    let line = |(name, (_, text)): (&String, &StackLine)| format!("{}   {text}", padded(name, width));
     names.iter().zip(lines).map(line).collect()
 }
 

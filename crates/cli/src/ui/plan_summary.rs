@@ -370,7 +370,7 @@ pub(super) fn count(changes: &[&Change], settings: &[&SettingChange], danger: St
         if *action == ShownAction::NoOp && total > 0 {
             let noun =
                 if settings.iter().all(|setting| setting.kind == "output") { "output" } else { "setting" };
-            parts.push(format!("{total} {noun}{} to change", if total == 1 { "" } else { "s" }));
+            parts.push(format!("{} to change", text::counted(total, noun)));
         }
         let listed = changes
             .iter()

@@ -22,8 +22,7 @@ fn render(seen: &SyncReport, style: Styles) -> String {
         (seen.failed, "unreadable"),
         (seen.skipped, "skipped"),
     ];
-    let parts = counts.into_iter().filter(|(count, _)| *count > 0);
-    let parts: Vec<String> = parts.map(|(count, words)| format!("{count} {words}")).collect();
+    let parts = super::text::nonzero(counts);
     let summary = if parts.is_empty() { "nothing to check".to_owned() } else { parts.join(" · ") };
     let _ = writeln!(text, "{}   {summary}", "Sync".style(style.strong));
     for group in seen.resources.chunk_by(|one, next| one.stack == next.stack) {
@@ -35,11 +34,8 @@ fn render(seen: &SyncReport, style: Styles) -> String {
             drift::listed(&own, drift::Values::Short, style)
         );
     }
-    match seen.resources_not_listed {
-        0 => {}
-        more => {
-            let _ = writeln!(text, "\n… and {more} more: filter with `--query`");
-        }
+    if let more @ 1.. = seen.resources_not_listed {
+        let _ = writeln!(text, "\n… and {more} more: filter with `--query`");
     }
     if !seen.unseen.is_empty() {
         text.push('\n');

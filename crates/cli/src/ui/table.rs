@@ -104,9 +104,7 @@ fn of_rows(columns: &[&str], rows: &[Vec<String>], room: Option<usize>) -> Strin
         let (Some((last, cells)), Some(last_width)) = (row.split_last(), widths.last()) else { continue };
         let mut start = String::new();
         for (cell, width) in cells.iter().zip(&widths) {
-            let cell = text::fitted(cell, *width);
-            start.push_str(&cell);
-            start.push_str(&" ".repeat(width.saturating_sub(text::columns(&cell)) + GAP));
+            start += &text::padded(&text::fitted(cell, *width), width + GAP);
         }
         for line in wrapped(last, *last_width) {
             table.push_str(format!("{start}{line}").trim_end());
@@ -152,6 +150,15 @@ pub(super) fn cell(value: &Value) -> String {
         Value::Array(items) => items.iter().map(cell).collect::<Vec<_>>().join(", "),
         other => text::json(other.to_string()),
     }
+}
+
+/// Prints the table of [`render_or_say`] as a command's result.
+pub(crate) fn print<const N: usize>(
+    columns: [&str; N],
+    rows: impl IntoIterator<Item = [String; N]>,
+    nothing: &str,
+) -> std::io::Result<()> {
+    super::json::print_text(&render_or_say(columns, rows, nothing))
 }
 
 #[cfg(test)]

@@ -84,6 +84,19 @@ pub(crate) fn escape_in_json(text: String, needs_escape: fn(char) -> bool) -> St
     safe
 }
 
+/// The text, filled with spaces to at least `width` columns.
+pub(crate) fn padded(text: &str, width: usize) -> String {
+    format!("{text}{}", " ".repeat(width.saturating_sub(columns(text))))
+}
+
+/// Each count that is not zero, followed by its words, as in `2 changed`.
+pub(crate) fn nonzero<T: Default + PartialEq + std::fmt::Display>(
+    counts: impl IntoIterator<Item = (T, &'static str)>,
+) -> Vec<String> {
+    let counts = counts.into_iter().filter(|(count, _)| *count != T::default());
+    counts.map(|(count, words)| format!("{count} {words}")).collect()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -135,7 +135,7 @@ pub(super) fn changed(entry: Entry<'_>, indent: usize, width: usize, space: impl
 }
 
 fn padded(name: &str, width: usize) -> String {
-    format!("{name}{}  ", " ".repeat(width.saturating_sub(columns(name))))
+    super::text::padded(name, width) + "  "
 }
 
 /// Whether two strings are the same JSON, apart from the white space between its tokens.

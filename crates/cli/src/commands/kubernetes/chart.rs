@@ -26,11 +26,7 @@ pub(crate) fn chart(command: &Chart) -> Result<Exit, CommandError> {
                 .charts()
                 .iter()
                 .map(|(key, locked)| [key, &locked.version, &locked.digest].map(String::clone));
-            json::print_text(&table::render_or_say(
-                ["chart", "version", "digest"],
-                rows,
-                "No chart is locked.",
-            ))?;
+            table::print(["chart", "version", "digest"], rows, "No chart is locked.")?;
         }
         Chart::Upgrade { chart } => {
             let keys = selected(&lock, chart.as_deref())?;

@@ -1,7 +1,7 @@
 //! The table of `--timings`. It does no I/O and reads no clock.
 
 use super::phase::{Phase, SERVER_PHASES};
-use crate::ui::text::{columns, counted, fitted};
+use crate::ui::text::{counted, fitted, padded};
 use formwork_api::{CallProgress, RequestProgress};
 use formwork_diagnostics::clean;
 use formwork_engine::progress::Phase as ServerPhase;
@@ -126,9 +126,8 @@ fn rows<'a>(spent: &BTreeMap<Phase, Duration>, server: &'a ServerTimes) -> Vec<R
 
 /// A row's padded title, followed by its time in seconds.
 fn timed(title: &str, millis: u128) -> String {
-    let title = fitted(title, TITLE_WIDTH);
-    let padding = " ".repeat(TITLE_WIDTH.saturating_sub(columns(&title)));
-    format!("  {title}{padding} {:>4}.{:03}s", millis / 1000, millis % 1000)
+    let title = padded(&fitted(title, TITLE_WIDTH), TITLE_WIDTH);
+    format!("  {title} {:>4}.{:03}s", millis / 1000, millis % 1000)
 }
 
 #[cfg(test)]

@@ -5,7 +5,7 @@
 use super::source::Input;
 use super::{Import, note};
 use crate::error::CommandError;
-use crate::ui::text::counted;
+use crate::ui::text::{counted, nonzero};
 use formwork_core_model::DeletionPolicy;
 use formwork_forma::extract::write::TerraformInstance;
 use formwork_forma::{Adoption, Forma};
@@ -33,8 +33,7 @@ impl Tally {
             (self.built_in, "of a type that is part of Terraform itself"),
             (self.undeclared, "gone, or not declared in the code"),
         ];
-        let reasons = reasons.iter().filter(|(count, _)| *count > 0);
-        let reasons: Vec<String> = reasons.map(|(count, reason)| format!("{count} {reason}")).collect();
+        let reasons = nonzero(reasons);
         let others =
             if reasons.is_empty() { String::new() } else { format!(" Left out: {}.", reasons.join("; ")) };
         format!(
