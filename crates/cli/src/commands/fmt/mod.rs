@@ -23,7 +23,7 @@ pub(super) fn run(arguments: &Fmt) -> Result<Exit, CommandError> {
     for path in &arguments.paths {
         if path.is_dir() {
             collect(path, &mut files)?;
-        } else if is_pkl(path) || is_yaml_or_json(path) {
+        } else if pkl::is_module(path) || is_yaml_or_json(path) {
             files.push(path.clone());
         } else {
             return Err(CommandError::Argument(format!(
@@ -32,7 +32,7 @@ pub(super) fn run(arguments: &Fmt) -> Result<Exit, CommandError> {
             )));
         }
     }
-    let (paths, templates): (Vec<_>, Vec<_>) = files.into_iter().partition(|path| is_pkl(path));
+    let (paths, templates): (Vec<_>, Vec<_>) = files.into_iter().partition(|path| pkl::is_module(path));
     let check = arguments.check;
     let modules =
         PklFormat { paths, write: !check, diff_name_only: check, silent: false, grammar_version: 2 };
@@ -66,16 +66,12 @@ fn collect(directory: &Path, files: &mut Vec<PathBuf>) -> Result<(), CommandErro
             source: error.into_io_error().expect("only a followed link can form a loop"),
         })?;
         let path = entry.path().strip_prefix(".").unwrap_or(entry.path());
-        if entry.file_type().is_file() && (is_pkl(path) || is_yaml_or_json(path) && is_template(path)) {
+        if entry.file_type().is_file() && (pkl::is_module(path) || is_yaml_or_json(path) && is_template(path))
+        {
             files.push(path.to_owned());
         }
     }
     Ok(())
-}
-
-fn is_pkl(path: &Path) -> bool {
-    path.extension().is_some_and(|extension| extension == "pkl")
-        || path.file_name().is_some_and(|name| name == "PklProject")
 }
 
 fn is_yaml_or_json(path: &Path) -> bool {

@@ -4,12 +4,10 @@ use super::evaluator;
 use super::files::Files;
 use super::module::Module;
 use super::output::Output;
-use super::timings::{PhaseDurations, Timings};
+use super::timings::Timings;
 use crate::args::PklEval;
 use crate::error::PklError;
 use formwork_client::pkl::Host;
-use pkl_core::{Error, Session};
-use std::time::Instant;
 
 pub(super) fn run(arguments: &PklEval) -> Result<(), PklError> {
     let timings = Timings::new(arguments.modules.timings);
@@ -40,13 +38,14 @@ fn write_outputs(
     let separator = arguments.module_output_separator.as_str();
     let mut output = Output::new(arguments.output_path.as_deref(), format, separator, &host.directory);
     for module in modules {
-        let bytes = evaluate_timed(host, module, timings, |session| match &arguments.expression {
-            Some(expression) => {
-                let value = session.evaluate(expression)?;
-                session.text_of(value).map(String::into_bytes)
-            }
-            None => session.output_bytes(),
-        })?;
+        let bytes =
+            timings.evaluate(host, &module.source, module.uri(), |session| match &arguments.expression {
+                Some(expression) => {
+                    let value = session.evaluate(expression)?;
+                    session.text_of(value).map(String::into_bytes)
+                }
+                None => session.output_bytes(),
+            })?;
         output.write(module, &bytes)?;
     }
     Ok(())
@@ -55,29 +54,11 @@ fn write_outputs(
 /// Writes each module's `output.files`.
 fn write_files(host: &Host, modules: &[Module], mut files: Files, timings: &Timings) -> Result<(), PklError> {
     for module in modules {
-        let rendered = evaluate_timed(host, module, timings, |session| {
+        let rendered = timings.evaluate(host, &module.source, module.uri(), |session| {
             let files = session.output_files()?;
             Ok(files)
         })?;
         files.write(module.uri(), &rendered)?;
     }
     Ok(())
-}
-
-/// Loads a module and runs `work` on it, recording the time of both phases.
-fn evaluate_timed<T: Send>(
-    host: &Host,
-    module: &Module,
-    timings: &Timings,
-    work: impl FnOnce(&mut Session<'_, '_>) -> Result<T, Error> + Send,
-) -> Result<T, PklError> {
-    let start = Instant::now();
-    let evaluated = host.evaluator.session(&module.source, |session| {
-        let loaded = Instant::now();
-        let value = work(session)?;
-        Ok((value, PhaseDurations { load: loaded - start, evaluate: loaded.elapsed() }))
-    });
-    let (value, spent) = evaluated.map_err(|error| host.linked(error))?;
-    timings.module(module.uri(), spent);
-    Ok(value)
 }

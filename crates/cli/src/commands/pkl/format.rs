@@ -141,7 +141,7 @@ fn collect(path: &Path, files: &mut Vec<PathBuf>) -> Result<(), PklError> {
     Ok(())
 }
 
-fn is_module(path: &Path) -> bool {
+pub(crate) fn is_module(path: &Path) -> bool {
     path.extension().is_some_and(|extension| extension == "pkl")
         || path.file_name().is_some_and(|name| name == "PklProject")
 }

@@ -18,6 +18,7 @@ mod run;
 mod test;
 mod timings;
 
+pub(crate) use format::is_module;
 pub(crate) use project::{dependencies, lock};
 
 use crate::args::{Pkl, PklAnalyze, PklProjects};

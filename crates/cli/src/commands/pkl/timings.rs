@@ -1,14 +1,10 @@
 //! Prints evaluation times on stderr.
 
+use crate::error::PklError;
 use crate::ui::{say, text};
+use formwork_client::pkl::Host;
+use pkl_core::{Error, ModuleSource, Session};
 use std::time::{Duration, Instant};
-
-/// How long the parts of one evaluation took.
-#[derive(Clone, Copy, Debug, Default)]
-pub(super) struct PhaseDurations {
-    pub(super) load: Duration,
-    pub(super) evaluate: Duration,
-}
 
 /// Prints evaluation times, if they were requested.
 pub(super) struct Timings {
@@ -21,13 +17,26 @@ impl Timings {
         Self { wanted, start: Instant::now() }
     }
 
-    /// Prints the times of one module.
-    pub(super) fn module(&self, uri: &str, spent: PhaseDurations) {
+    /// Loads a module and runs `work` on it. Both times are reported under `uri`.
+    pub(super) fn evaluate<T: Send>(
+        &self,
+        host: &Host,
+        source: &ModuleSource,
+        uri: &str,
+        work: impl FnOnce(&mut Session<'_, '_>) -> Result<T, Error> + Send,
+    ) -> Result<T, PklError> {
+        let start = Instant::now();
+        let evaluated = host.evaluator.session(source, |session| {
+            let loaded = Instant::now();
+            let value = work(session)?;
+            Ok((value, loaded - start, loaded.elapsed()))
+        });
+        let (value, load, evaluate) = evaluated.map_err(|error| host.linked(error))?;
         if self.wanted {
-            let load = milliseconds(spent.load);
-            let evaluate = milliseconds(spent.evaluate);
+            let [load, evaluate] = [load, evaluate].map(milliseconds);
             say(format_args!("timings: load {load}, evaluate {evaluate}: {}", text::lines(uri)));
         }
+        Ok(value)
     }
 
     /// Prints the command's total time.
