@@ -38,7 +38,7 @@ pub(crate) fn user_directory() -> Result<(DataDir, PathBuf), CommandError> {
 }
 
 /// The directory into which plugins are installed, with the data directory prepared if it is in there.
-fn writable_directory() -> Result<(DataDir, PathBuf), CommandError> {
+pub(crate) fn writable_directory() -> Result<(DataDir, PathBuf), CommandError> {
     let (data_dir, directory) = user_directory()?;
     if directory.starts_with(data_dir.path()) {
         data_dir.prepare()?;

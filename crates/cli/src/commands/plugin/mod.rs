@@ -14,7 +14,7 @@ mod verify;
 pub(crate) use diff::run as schema_diff;
 pub(crate) use install::install_locked;
 #[cfg(feature = "terraform")]
-pub(crate) use install::{note_server_needs_restart, user_directory};
+pub(crate) use install::{note_server_needs_restart, user_directory, writable_directory};
 pub(crate) use pin::current_project;
 
 use crate::args::Plugin as Command;

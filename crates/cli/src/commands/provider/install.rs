@@ -4,7 +4,7 @@ use super::required::VersionLimit;
 use super::{InstalledProvider, all_installed, environment, sources};
 use crate::args::ProviderSources;
 use crate::built_in;
-use crate::commands::plugin::user_directory;
+use crate::commands::plugin::{user_directory, writable_directory};
 use crate::error::{CommandError, PluginError, ProviderError};
 use crate::ui::say;
 use formwork_client::project::definition::is_project;
@@ -407,10 +407,7 @@ async fn install(
     trust: &Trust,
     plugin: &str,
 ) -> Result<InstalledProvider, CommandError> {
-    let (data_dir, plugins) = &user_directory()?;
-    if plugins.starts_with(data_dir.path()) {
-        data_dir.prepare()?;
-    }
+    let (_, plugins) = &writable_directory()?;
     say(format_args!("Installing {found} from {}", formwork_diagnostics::clean(&found.place())));
     let version = found.version.to_string();
     let prepared = PreparedPlugin::empty(plugin, &version, plugins).map_err(PluginError::from)?;
