@@ -157,3 +157,8 @@ pub(super) fn exit_code(session: &Session, command: &formwork_api::CommandStatus
 pub(super) fn given_query<'a>(parameters: &[(&'a str, Option<&'a str>)]) -> Vec<(&'a str, &'a str)> {
     parameters.iter().filter_map(|&(name, value)| Some((name, value?))).collect()
 }
+
+/// The elements of the array under `key`, if there is one.
+pub(super) fn items<'v>(value: &'v mut Value, key: &str) -> impl Iterator<Item = &'v mut Value> + use<'v> {
+    value.get_mut(key).and_then(Value::as_array_mut).into_iter().flatten()
+}

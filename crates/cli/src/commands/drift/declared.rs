@@ -1,7 +1,8 @@
 //! Reports the drift of the resources that one forma declares. No other stack is read.
 
-use super::{fetch, items, stack_path};
+use super::{fetch, stack_path};
 use crate::args::Drift;
+use crate::commands::answer::items;
 use crate::error::CommandError;
 use crate::session::Session;
 use crate::ui::notice::warn;

@@ -12,7 +12,7 @@ mod source;
 pub(super) use offer::offer_to_absorb;
 
 use crate::args::Drift;
-use crate::commands::answer::{print_output, project_query, read_json};
+use crate::commands::answer::{items, print_output, project_query, read_json};
 use crate::commands::known_project;
 use crate::commands::unread::Gaps;
 use crate::error::CommandError;
@@ -154,11 +154,6 @@ fn print_if_piped(arguments: &Drift, document: &Value) -> Result<(), CommandErro
     print_output(&arguments.output, document, || {
         if std::io::stdout().is_terminal() { Ok(()) } else { json::print(document) }
     })
-}
-
-/// The elements of the array `value[key]`; none if there is no such array.
-fn items<'v>(value: &'v mut Value, key: &str) -> impl Iterator<Item = &'v mut Value> + use<'v> {
-    value.get_mut(key).and_then(Value::as_array_mut).into_iter().flatten()
 }
 
 /// Finds the location of a resource by its stack, type and label, or that of one of its properties.

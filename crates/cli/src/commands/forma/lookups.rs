@@ -18,8 +18,7 @@ pub(in crate::commands) fn through(
     project_id: Option<&String>,
     take_over: bool,
 ) -> Lookups {
-    let options = LookupOptions { project_id: project_id.cloned(), take_over, as_applied: false };
-    of_session(session, options)
+    of_session(session, LookupOptions { project_id: project_id.cloned(), take_over, as_applied: false })
 }
 
 /// Creates lookups with the given options. If the command runs for a coding assistant (under supervision), each data

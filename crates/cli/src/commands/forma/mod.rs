@@ -439,8 +439,7 @@ pub(crate) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Resu
     let (request, drawn, again) = match (&arguments.query, &arguments.forma.file) {
         (Some(query), _) => {
             known = known_project::check(session, &BTreeSet::new(), project_id).await;
-            let again = format!("{program} destroy --query {}{flags}", shell_word(query));
-            let again = Some(again);
+            let again = Some(format!("{program} destroy --query {}{flags}", shell_word(query)));
             (FormaCommand { query: Some(query.clone()), ..base }, query_source(query), again)
         }
         (None, file) => {

@@ -60,10 +60,9 @@ pub(crate) async fn send_roots(
 fn called_modules(forma: &Forma) -> BTreeSet<(String, &str)> {
     let mut called = BTreeSet::new();
     for call in forma.resources.iter().filter(|resource| is_module(&resource.type_name)) {
-        let declared = call.properties.at(&formwork_core_model::Path::of(["checksum"]));
-        let checksum = declared.as_ref().and_then(|value| value.as_plain()?.as_str());
+        let checksum = crate::commands::root::property(call, "checksum");
         if let Some(checksum) = checksum.filter(|text| text.bytes().all(|digit| digit.is_ascii_hexdigit())) {
-            called.insert((checksum.to_owned(), call.target.as_str()));
+            called.insert((checksum, call.target.as_str()));
         }
     }
     called

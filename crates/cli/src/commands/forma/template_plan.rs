@@ -2,6 +2,7 @@
 //! the resources of `--force`.
 
 use super::selection::FORCED;
+use crate::commands::answer::items;
 use crate::error::CommandError;
 use crate::ui::text::counted;
 use formwork_api::{Client, Detail, stored_plans};
@@ -178,11 +179,6 @@ fn locate(place: Option<&mut Value>, file: &str) {
     if let Some(place) = place.and_then(Value::as_object_mut).filter(|place| place.contains_key("line")) {
         place.entry("file").or_insert_with(|| file.into());
     }
-}
-
-/// The elements of the array `value[key]`; none if there is no such array.
-fn items<'v>(value: &'v mut Value, key: &str) -> impl Iterator<Item = &'v mut Value> + use<'v> {
-    value.get_mut(key).and_then(Value::as_array_mut).into_iter().flatten()
 }
 
 #[cfg(test)]

@@ -13,7 +13,7 @@ use formwork_config::{DataDir, Environment, Settings, is_private_variable};
 use formwork_core_model::Json;
 use formwork_plugin_conformance::conformance::{Finding, Listener, Verdict};
 use formwork_plugin_conformance::lifecycle::{PhaseFinding, Scenario, ScenarioReport};
-use formwork_plugin_host::{OutputObserver, Plugin, Plugins, Staged};
+use formwork_plugin_host::{OutputObserver, Plugins, Staged};
 use formwork_plugin_test::{Trial, TrialReport, scenarios};
 use formwork_secret::{hex, random_bytes};
 use serde_json::json;
@@ -123,10 +123,10 @@ async fn load(
 }
 
 /// Returns the one loaded plugin. Fails if it has faults or no resource types.
-fn check_usable<'p>(plugins: &'p Plugins, staged: &Staged) -> Result<&'p Plugin, PluginError> {
+fn check_usable(plugins: &Plugins, staged: &Staged) -> Result<(), PluginError> {
     let name = staged.name.clone();
     match plugins.all() {
-        [plugin] if plugin.faults.is_empty() => Ok(plugin),
+        [plugin] if plugin.faults.is_empty() => Ok(()),
         [plugin] => Err(PluginError::Faulty { name, faults: plugin.faults.clone() }),
         _ => Err(PluginError::Idle { name }),
     }
