@@ -25,7 +25,7 @@ pub(crate) fn print(error: &CommandError) {
         CommandError::Api { error, source_text } => print_response(error, source_text.as_ref()),
         CommandError::Refused { error, map } => print_refusal(error, map),
         CommandError::Forma { diagnostics, map } | CommandError::Encoding { diagnostics, map } => {
-            diagnostics.iter().for_each(|diagnostic| print_diagnostic(diagnostic, map));
+            print_diagnostics(diagnostics, map);
         }
         CommandError::Pkl(PklError::Eval(EvalError::Evaluation(error))) => print_evaluation(error),
         // The error may lie in a module that several formae import.
@@ -273,10 +273,8 @@ fn for_people(mut diagnostic: Diagnostic, source: &SourceMap, width: Option<usiz
 pub(crate) fn diagnostic(detail: &Detail, severity: Severity, source: Option<&SourceText>) -> Diagnostic {
     let code =
         detail.code.as_deref().and_then(ErrorCode::parse_diagnostic).unwrap_or(ErrorCode::InvalidTemplate);
-    let path: Path = std::iter::once(detail.path.clone())
-        .filter(|path| !path.is_empty())
-        .map(|path| Segment::Key(path.into()))
-        .collect();
+    let key = (!detail.path.is_empty()).then(|| Segment::Key(detail.path.clone().into()));
+    let path: Path = key.into_iter().collect();
     let message = crate::ui::hint::with_profile(&detail.message);
     let mut diagnostic = match severity {
         Severity::Error => Diagnostic::error(code, path, message),

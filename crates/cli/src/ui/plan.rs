@@ -157,12 +157,9 @@ pub(crate) fn drift_names(planned: &view::FormaResult) -> Vec<String> {
             .iter()
             .filter(|change| change.details.overwrites_drift && change.may_be_about(drifted));
         // Objects at two targets can have one id, and then each entry takes the next address.
-        names.push(
-            match own.map(|change| address(change)).find(|address| is_ambiguous && !names.contains(address)) {
-                Some(address) => address,
-                None => drifted.logical_id.clone(),
-            },
-        );
+        let mut addresses = own.map(|change| address(change));
+        let address = addresses.find(|address| is_ambiguous && !names.contains(address));
+        names.push(address.unwrap_or_else(|| drifted.logical_id.clone()));
     }
     names
 }

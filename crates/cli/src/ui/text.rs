@@ -84,7 +84,7 @@ pub(crate) fn escape_in_json(text: String, needs_escape: fn(char) -> bool) -> St
     safe
 }
 
-/// The text, filled with spaces to at least `width` columns.
+/// Pads a string to a width in terminal columns. The padding of `format!` counts characters instead.
 pub(crate) fn padded(text: &str, width: usize) -> String {
     format!("{text}{}", " ".repeat(width.saturating_sub(columns(text))))
 }
