@@ -2,7 +2,6 @@
 //!
 //! The server enforces only the deletion policies that were deployed, and the file may have newer ones.
 
-use super::template;
 use crate::commands::request::{parse_template, template_in};
 use crate::error::CommandError;
 use formwork_api::view::{Change, decode};

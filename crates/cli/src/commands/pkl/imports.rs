@@ -31,8 +31,7 @@ pub(super) fn run(arguments: &PklImports) -> Result<(), PklError> {
 
 /// The Pkl program that outputs the graph. Maps and sets are converted to objects, which every format can render.
 fn program(uris: &[String]) -> String {
-    let quoted: Vec<_> =
-        uris.iter().map(|uri| literal::with_code_points(uri, char::is_control).to_string()).collect();
+    let quoted: Vec<_> = uris.iter().map(|uri| literal::with_code_points(uri, char::is_control)).collect();
     let mut program = String::from("import \"pkl:analyze\"\n\noutput {\n  value = analyze.importGraph(Set(");
     program.push_str(&quoted.join(", "));
     program.push_str("))\n  renderer {\n    converters {\n      [Map] = (it) -> it.toMapping()\n");
