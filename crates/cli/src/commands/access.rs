@@ -1,6 +1,6 @@
 //! The commands for logins, passwords, service accounts, identity providers and sign-on rules. Each sends one request.
 
-use super::basics::{borrowed, delete, get, list, page_query, show, show_at};
+use super::basics::{delete, get, list, list_where, show, show_at};
 use super::request::{Body, json_flag};
 use super::users::{from_stdin, given_or_read};
 use crate::args::{Access, ProviderClient, Role, RuleGrant};
@@ -35,12 +35,11 @@ pub(super) async fn run(session: &Session, command: &Access) -> Result<Exit, Com
             create(session, "/service-accounts", body).await
         }
         Access::ListLogins(arguments) => {
-            let mut query = page_query(&arguments.page);
-            if let Some(mut actor) = arguments.actor.clone() {
-                super::names::USERS.resolve(session, &mut actor).await?;
-                query.push(("actor".to_owned(), actor));
+            let mut actor = arguments.actor.clone();
+            if let Some(actor) = &mut actor {
+                super::names::USERS.resolve(session, actor).await?;
             }
-            show(session, HttpMethod::Get, "/logins", &borrowed(&query), None).await
+            list_where(session, "/logins", &arguments.page, &[("actor", actor.as_deref())]).await
         }
         Access::DeleteLogin(login) => delete(session, "/logins", login.get()).await,
         Access::ListIdentityProviders(page) => list(session, IDENTITY_PROVIDERS, page).await,

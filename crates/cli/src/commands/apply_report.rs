@@ -71,10 +71,9 @@ impl PlannedStacks {
             for stack in &part.stacks {
                 let outcome =
                     if changed.contains(stack.as_str()) { Outcome::Stopped } else { Outcome::Unchanged };
-                let source = part.source.clone();
                 stacks.push(StackOutcome {
                     stack: Some(stack.clone()),
-                    source,
+                    source: part.source.clone(),
                     outcome,
                     chart: None,
                     waits_for: String::new(),
@@ -84,14 +83,12 @@ impl PlannedStacks {
         for waiting in &planned.waiting {
             let known = waiting.stacks.iter().cloned().map(Some);
             for stack in known.chain(waiting.stacks.is_empty().then_some(None)) {
-                let source = waiting.source.clone();
-                let waits_for = plan_stacks::waits_for(waiting);
                 stacks.push(StackOutcome {
                     stack,
-                    source,
+                    source: waiting.source.clone(),
                     outcome: Outcome::Waiting,
                     chart: waiting.chart.clone(),
-                    waits_for,
+                    waits_for: plan_stacks::waits_for(waiting),
                 });
             }
         }
@@ -103,14 +100,13 @@ impl PlannedStacks {
         self.stacks.retain(|own| own.outcome != Outcome::Waiting || sources.contains(&own.source));
         for source in sources {
             if !self.stacks.iter().any(|own| own.outcome == Outcome::Waiting && own.source == *source) {
-                let waits_for = "waits for an output".to_owned();
                 self.stacks.retain(|own| own.source != *source);
                 self.stacks.push(StackOutcome {
                     stack: None,
                     source: source.clone(),
                     outcome: Outcome::Waiting,
                     chart: None,
-                    waits_for,
+                    waits_for: "waits for an output".to_owned(),
                 });
             }
         }

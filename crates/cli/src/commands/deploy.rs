@@ -155,10 +155,7 @@ async fn follow_deploy(
         say(format_args!("{command}: {}: {}", clean(&error.code), text::lines(&error.message)));
         return Ok(Exit::Failed);
     }
-    let place = match error.known_meta().logical_id {
-        Some(label) => format!(" at resource '{label}'"),
-        None => String::new(),
-    };
+    let place = error.known_meta().logical_id.map_or_default(|label| format!(" at resource '{label}'"));
     say(format_args!(
         "{command}: the deploy failed{} — the formation is 'failed'. {}: {}",
         clean(&place),
@@ -324,10 +321,8 @@ pub(super) async fn follow_to_end(
 pub(super) async fn follow_restore(session: &Session, operation: &str) -> Result<Option<Exit>, CommandError> {
     let mut progress = Progress::new(session.progress());
     progress.note("restoring the state from before the apply");
-    Ok(follow_with(progress, session, operation, Involvement::Started, None)
-        .await?
-        .is_none()
-        .then_some(Exit::Interrupted))
+    let ended = follow_with(progress, session, operation, Involvement::Started, None).await?;
+    Ok(ended.is_none().then_some(Exit::Interrupted))
 }
 
 /// [`follow_to_end`] for the commands that deploy or delete a formation, which print the reason for a failure themselves.

@@ -21,16 +21,15 @@ pub(super) fn from_arguments(arguments: &FormaApply) -> Result<Selection, Comman
     let keeps_by_default = context().project()?.is_some_and(Project::keeps_drift);
     Ok(Selection {
         only: arguments.only.clone(),
-        destroy: false,
+
         exclude: arguments.exclude.clone(),
         replace: arguments.replace.clone(),
         delete_first: arguments.delete_first.clone(),
         force: arguments.forced().to_vec(),
         update_adopted: arguments.update_adopted,
         readdress: arguments.readdress.clone(),
-        adopt: Vec::new(),
-        inherited: Vec::new(),
         keep_drift: arguments.keeps_drift().unwrap_or(keeps_by_default),
+        ..Selection::default()
     })
 }
 

@@ -31,11 +31,8 @@ pub(crate) async fn run(arguments: Arguments) -> Result<Exit, CommandError> {
     };
     let diff = compared.map_err(stopped).and_then(|compared| compared).map_err(PluginError::SchemaDiff)?;
     let diff = filter_types(diff, &arguments.types);
-    json::print_either(
-        arguments.json,
-        &serde_json::to_value(&diff).unwrap_or_default(),
-        &page(&diff, &arguments),
-    )?;
+    let document = serde_json::to_value(&diff).unwrap_or_default();
+    json::print_either(arguments.json, &document, &page(&diff, &arguments))?;
     Ok(Exit::Done)
 }
 

@@ -101,11 +101,8 @@ async fn install_named(path: &Path, arguments: &PluginInstall) -> Result<(), Com
         }
         _ => {}
     }
-    json::print_either(
-        arguments.json,
-        &json!({ "name": name, "version": version, "directory": installed }),
-        &message,
-    )?;
+    let document = json!({ "name": name, "version": version, "directory": installed });
+    json::print_either(arguments.json, &document, &message)?;
     if address.is_some_and(|address| address.has_private_parts()) {
         say(format_args!(
             "note: the URL's login and query are not recorded. If the server needs them, others must pass a URL too"

@@ -198,12 +198,15 @@ forma {{
                 && root::property(call, "source").as_ref() == Some(&self.root.source)
                 && root::property(call, "workspace").as_ref() == Some(&self.workspace)
         };
-        forma.resources.iter().find(is_meant).ok_or_else(|| CommandError::Unavailable(format!(
+        forma.resources.iter().find(is_meant).ok_or_else(|| {
+            CommandError::Unavailable(format!(
                 "`{}` exists, and does not declare the root module `{}` with the workspace `{}` in the stack `{stack}`; nothing \
                  was imported. Choose another `--out`",
                 self.main.display(),
                 self.root.source,
-                self.workspace)))
+                self.workspace
+            ))
+        })
     }
 
     /// The adoption of the state by a root.
