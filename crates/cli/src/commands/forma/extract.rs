@@ -28,7 +28,6 @@ pub(crate) async fn extract(session: &Session, arguments: &FormaExtract) -> Resu
     let to_destination =
         |path| Destination::from_path(path, arguments.output_schema, arguments.split.is_some());
     let target = arguments.target.as_deref().map(to_destination).transpose()?;
-
     let parameters = [
         ("project_id", arguments.project_id.clone()),
         ("query", arguments.query.clone()),

@@ -21,7 +21,6 @@ pub(super) fn from_arguments(arguments: &FormaApply) -> Result<Selection, Comman
     let keeps_by_default = context().project()?.is_some_and(Project::keeps_drift);
     Ok(Selection {
         only: arguments.only.clone(),
-
         exclude: arguments.exclude.clone(),
         replace: arguments.replace.clone(),
         delete_first: arguments.delete_first.clone(),
