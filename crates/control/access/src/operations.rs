@@ -11,9 +11,7 @@ use formwork_identity::Principal;
 
 /// Whether a principal may follow an operation: it started it, could have started it, or may read its stacks.
 pub fn follows(principal: &Principal, record: &OperationRecord) -> bool {
-    let may = |intent| {
-        access_requests(record, intent).iter().all(|request| crate::authorise::may(principal, request))
-    };
+    let may = |intent| is_allowed(principal, record, intent);
     crate::authorise::sees(principal, &record.project)
         && (principal.actor == record.actor || may(Intent::Follow) || may(Intent::Start))
 }
@@ -33,19 +31,19 @@ pub fn shown_stacks<'a>(principal: &Principal, record: &'a OperationRecord) -> O
 /// Whether a principal may learn who runs an operation, and where: it may follow the operation, or plan all of its
 /// stacks.
 pub fn may_know(principal: &Principal, record: &OperationRecord) -> bool {
-    let may_plan = || {
-        access_requests(record, Intent::Plan).iter().all(|request| crate::authorise::may(principal, request))
-    };
+    let may_plan = || is_allowed(principal, record, Intent::Plan);
     follows(principal, record) || crate::authorise::sees(principal, &record.project) && may_plan()
 }
 
 /// Whether a principal may see the values in an operation's plan, which include live ones: it could have planned or
 /// started the operation.
 pub fn may_see_values(principal: &Principal, record: &OperationRecord) -> bool {
-    let may = |intent| {
-        access_requests(record, intent).iter().all(|request| crate::authorise::may(principal, request))
-    };
+    let may = |intent| is_allowed(principal, record, intent);
     follows(principal, record) && (may(Intent::Plan) || may(Intent::Start))
+}
+
+fn is_allowed(principal: &Principal, record: &OperationRecord, intent: Intent) -> bool {
+    access_requests(record, intent).iter().all(|request| crate::authorise::may(principal, request))
 }
 
 /// A caller's intended use of an operation.
