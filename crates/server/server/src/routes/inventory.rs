@@ -23,12 +23,14 @@ const SLICE: [Parameter; 2] = [
 ];
 
 pub(crate) fn endpoints() -> Vec<Endpoint> {
-    let inventory = |path, id: &str, summary: &str, schema: &str, handler| {
+    let in_project = |path: &str, id: &str, summary: &str, handler| {
         Endpoint::new(path, id, summary, handler)
             .permission("stacks:ListStacks")
-            .query([PROJECT, QUERY])
-            .answers(200, list_of(schema))
+            .query([PROJECT])
             .refuses(&[400, 401, 403])
+    };
+    let inventory = |path, id: &str, summary: &str, schema: &str, handler| {
+        in_project(path, id, summary, handler).query([QUERY]).answers(200, list_of(schema))
     };
     vec![
         inventory("/stacks", "listStacks", "List stacks", "FormaStack", get(stacks)),
@@ -64,31 +66,23 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             get(summary),
         )
         .query(SLICE),
-        Endpoint::new(
+        in_project(
             "/resources/by-ksuid/{resource_id}",
             "getStackResource",
             "Get a resource by its id",
             get(resource),
         )
-        .permission("stacks:ListStacks")
-        .query([PROJECT])
         .returns::<wire::ListedResource>(200)
-        .refuses(&[400, 401, 403, 404]),
-        Endpoint::new("/stats", "getStats", "Count stacks, resources and targets", get(stats))
-            .permission("stacks:ListStacks")
-            .query([PROJECT])
-            .returns::<wire::Stats>(200)
-            .refuses(&[400, 401, 403]),
-        Endpoint::new(
+        .refuses(&[404]),
+        in_project("/stats", "getStats", "Count stacks, resources and targets", get(stats))
+            .returns::<wire::Stats>(200),
+        in_project(
             "/stats/providers",
             "listProviderUses",
             "List the versions of providers that stacks use",
             get(provider_uses),
         )
-        .permission("stacks:ListStacks")
-        .query([PROJECT])
-        .returns_list::<wire::ProviderUse>()
-        .refuses(&[400, 401, 403]),
+        .returns_list::<wire::ProviderUse>(),
         Endpoint::new("/plugins", "listPlugins", "List the installed plugins", get(plugins))
             .returns_list::<wire::InstalledPlugin>()
             .refuses(&[400, 401]),
