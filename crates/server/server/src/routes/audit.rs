@@ -1,14 +1,13 @@
 //! `/audit`, `/audit/events` and `/audit-log`: read the log of access decisions. The last has the form of SOAT, an
 //! agent platform with a compatible API.
 
-use super::{Admitted, RouteResult, json, page};
+use super::{Admitted, RouteResult, ok, page};
 use crate::endpoint::{Endpoint, PAGING};
 use crate::failure::ApiFailure;
 use crate::parameter::Parameter;
 use crate::query::Query;
 use crate::routing::get;
 use crate::views;
-use axum::http::StatusCode;
 use formwork_api as wire;
 use formwork_control::{AuditEvent, AuditFilter, AuditKind, AuditRecord};
 use formwork_core_model::Json;
@@ -94,7 +93,7 @@ async fn events(Admitted { app, principal, query }: Admitted) -> RouteResult {
     let found = app.control.audit_log.events(&principal, query.project().as_ref(), &filter, limit).await?;
     let view =
         wire::AuditEvents { data: found.items.into_iter().map(event_view).collect(), next: found.next };
-    json(StatusCode::OK, &view)
+    ok(&view)
 }
 
 fn kind_named(name: &str) -> Result<AuditKind, ApiFailure> {
@@ -144,7 +143,7 @@ async fn search(Admitted { app, principal, query }: Admitted) -> RouteResult {
     }
     let data: Vec<Json> = found.into_iter().map(with_soat_names).collect();
     let page = json!({ "data": data, "total": total, "limit": slice.limit, "offset": slice.offset, "truncated": truncated });
-    json(StatusCode::OK, &page)
+    ok(&page)
 }
 
 /// Builds the test for an entry from the query's filters, all of which must match.

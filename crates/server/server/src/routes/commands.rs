@@ -1,7 +1,7 @@
 //! `/commands/…`: list commands, show their progress and cancel them. A command is an operation such as an apply.
 
 use super::history::provenance;
-use super::{Admitted, BodyReader, Id, RouteResult, json};
+use super::{Admitted, BodyReader, Id, RouteResult, json, ok};
 use crate::app::App;
 use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
@@ -120,7 +120,7 @@ async fn statuses(app: &App, principal: &Principal, found: &[CommandView], more:
         let about = about.map(|about| provenance(Provenance { changes, object_changes, ..about }));
         commands.push(views::command(command, about));
     }
-    json(StatusCode::OK, &wire::CommandStatuses { commands, more })
+    ok(&wire::CommandStatuses { commands, more })
 }
 
 /// `POST /commands/cancel`: asks one command, or those that a query finds, to stop.

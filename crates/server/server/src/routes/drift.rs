@@ -2,11 +2,10 @@
 //! outside Formwork.
 
 use super::formae::{PROJECT, forma};
-use super::{Admitted, BodyReader, Id, RouteResult, json};
+use super::{Admitted, BodyReader, Id, RouteResult, ok};
 use crate::endpoint::Endpoint;
 use crate::routing::{get, post};
 use axum::extract::Request;
-use axum::http::StatusCode;
 use formwork_api as wire;
 use formwork_control as control;
 use formwork_core_model::ProjectId;
@@ -60,12 +59,12 @@ fn of_stack(path: &'static str, id: &'static str, summary: &'static str) -> Endp
 /// Reports a formation's drift.
 async fn show(Admitted { app, principal, .. }: Admitted, Id(id): Id) -> RouteResult {
     let drift = app.control.drift_reports.formation(&principal, &id.into()).await?;
-    json(StatusCode::OK, &view(drift))
+    ok(&view(drift))
 }
 
 async fn show_stack(Admitted { app, principal, query }: Admitted, Id(stack): Id) -> RouteResult {
     let drift = app.control.drift_reports.stack(&principal, query.project().as_ref(), &stack).await?;
-    json(StatusCode::OK, &stack_view(drift))
+    ok(&stack_view(drift))
 }
 
 async fn show_declared(
@@ -83,7 +82,7 @@ async fn show_declared(
         .drift_reports
         .declared_stack(&principal, named.as_ref(), &stack, forma.as_deref())
         .await?;
-    json(StatusCode::OK, &stack_view(drift))
+    ok(&stack_view(drift))
 }
 
 async fn show_project(Admitted { app, principal, query }: Admitted) -> RouteResult {
@@ -93,7 +92,7 @@ async fn show_project(Admitted { app, principal, query }: Admitted) -> RouteResu
     // A stack that could not be read completely counts as drifted. A busy one only makes the report incomplete.
     let drifted = is_unread || drift.stacks.iter().any(control::StackDrift::has_drifted);
     let stacks = drift.stacks.into_iter().map(stack_view).collect();
-    json(StatusCode::OK, &wire::ProjectDrift { drifted, stacks, busy: drift.busy, incomplete: is_incomplete })
+    ok(&wire::ProjectDrift { drifted, stacks, busy: drift.busy, incomplete: is_incomplete })
 }
 
 fn stack_view(drift: control::StackDrift) -> wire::StackDrift {

@@ -1,6 +1,6 @@
 //! The bytes of files: `/files/upload/base64`, `/files/{file_id}/download` and `…/download/base64`.
 
-use super::{Admitted, BodyReader, Id, RouteResult, detached, json};
+use super::{Admitted, BodyReader, Id, RouteResult, detached, json, ok};
 use crate::endpoint::Endpoint;
 use crate::routing::{get, post};
 use crate::schema::reference;
@@ -124,5 +124,5 @@ async fn download_base64(Admitted { app, principal, .. }: Admitted, Id(id): Id) 
         "filename": file.filename,
         "content_type": file.content_type,
     });
-    json(StatusCode::OK, &downloaded)
+    ok(&downloaded)
 }

@@ -2,7 +2,7 @@
 //!
 //! Clients evaluate a forma and send it as JSON.
 
-use super::{Admitted, BodyReader, RouteResult, command_form, detached, json, large_answer};
+use super::{Admitted, BodyReader, RouteResult, command_form, detached, large_answer, ok};
 use crate::app::App;
 use crate::body::{RejectedBody, shaped};
 use crate::endpoint::Endpoint;
@@ -225,7 +225,7 @@ async fn planned_outputs(
         unknown_inputs: planned.unknown_inputs,
         changed_targets: planned.changed_targets.into_iter().collect(),
     };
-    json(StatusCode::OK, &wire::PlannedOutputsAnswer { planned_outputs: Some(view) })
+    ok(&wire::PlannedOutputsAnswer { planned_outputs: Some(view) })
 }
 
 /// Converts the body of an apply to the request of its use case.
@@ -352,7 +352,7 @@ async fn discover(Admitted { app, principal, query }: Admitted, request: Request
             })
             .collect(),
     };
-    json(StatusCode::OK, &answer)
+    ok(&answer)
 }
 
 fn scanned_target(coverage: control::TargetCoverage) -> wire::ScannedTarget {
@@ -423,7 +423,7 @@ pub(super) fn extracted(written: control::ExtractedForma) -> RouteResult {
         packages,
         published,
     };
-    json(StatusCode::OK, &wire::ExtractAnswer { forma: answer, provider_versions })
+    ok(&wire::ExtractAnswer { forma: answer, provider_versions })
 }
 
 fn extract_report(report: Report) -> wire::ExtractReport {
@@ -515,10 +515,7 @@ async fn graph(Admitted { app, principal, query }: Admitted, request: Request) -
     if query.flag(ROOTS.name, false)? {
         let result = app.control.formae.validate_roots(&principal, &project, &forma).await?;
         let warnings: Vec<_> = result.found.iter().map(crate::failure::detail).collect();
-        return json(
-            StatusCode::OK,
-            &serde_json::json!({ "warnings": warnings, "unchecked_roots": result.unchecked }),
-        );
+        return ok(&serde_json::json!({ "warnings": warnings, "unchecked_roots": result.unchecked }));
     }
     if validate || providers {
         app.control.formae.check(&principal, named.as_ref(), &forma, providers).await?;
@@ -529,12 +526,12 @@ async fn graph(Admitted { app, principal, query }: Admitted, request: Request) -
     } else if query.flag(LAST_SYNC.name, false)? {
         DiffBasis::LastSync
     } else {
-        return json(StatusCode::OK, &views::forma_graph(&found));
+        return ok(&views::forma_graph(&found));
     };
     let divergences = app.control.formae.resource_diffs(&principal, named.as_ref(), &forma, basis).await?;
     let mut answer = serde_json::json!(views::forma_graph(&found));
     crate::plan_views::merge(&mut answer, &wire::LastSync { divergences });
-    json(StatusCode::OK, &answer)
+    ok(&answer)
 }
 
 /// Decodes a body's forma, and attaches its `places`: the source positions for diagnostics.

@@ -1,7 +1,7 @@
 //! `/formations`: the routes of the template workflow.
 
 use super::formae::PROVIDERS;
-use super::{Admitted, BodyReader, Id, RouteResult, detached, json, page};
+use super::{Admitted, BodyReader, Id, RouteResult, detached, json, ok, page};
 use crate::app::App;
 use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
@@ -151,7 +151,7 @@ async fn validate(Admitted { app, principal, query }: Admitted, request: Request
     let validation = sent.quoted_in_failure(&app, validation).await?;
     let mut answer = serde_json::json!(views::validation(&validation));
     sent.quote(&app, &mut answer).await;
-    json(StatusCode::OK, &answer)
+    ok(&answer)
 }
 
 async fn graph(Admitted { app, principal, .. }: Admitted, request: Request) -> RouteResult {
@@ -159,11 +159,11 @@ async fn graph(Admitted { app, principal, .. }: Admitted, request: Request) -> R
     let body: GraphFormation = reader.read(&app, &principal, request).await?;
     let sent = SentTemplate::from_template(Some(&body.template));
     let graph = app.control.templates.graph(&views::template(body.template)).await;
-    json(StatusCode::OK, &sent.quoted_in_failure(&app, graph).await?)
+    ok(&sent.quoted_in_failure(&app, graph).await?)
 }
 
 async fn schema(Admitted { app, .. }: Admitted) -> RouteResult {
-    json(StatusCode::OK, &app.control.templates.schema())
+    ok(&app.control.templates.schema())
 }
 
 /// Plans a deploy, and saves the plan if the body asks for that. With `destroy` it plans the formation's deletion.
@@ -181,7 +181,7 @@ async fn plan(Admitted { app, principal, query }: Admitted, request: Request) ->
     let formations = &app.control.formations;
     if destroy {
         let planned = formations.plan_deletion(&principal, &formation_to_delete(body)?, &options).await?;
-        return json(StatusCode::OK, &view(planned));
+        return ok(&view(planned));
     }
     let save = body.save.unwrap_or(false);
     if !options.decisions.is_empty() && (save || !strict) {
@@ -202,7 +202,7 @@ async fn plan(Admitted { app, principal, query }: Admitted, request: Request) ->
     };
     let mut answer = view(sent.quoted_in_failure(&app, planned).await?);
     sent.quote(&app, if stack.is_some() { &mut answer["plan"] } else { &mut answer }).await;
-    json(StatusCode::OK, &answer)
+    ok(&answer)
 }
 
 /// The formation in a request to plan a deletion.
@@ -284,7 +284,7 @@ async fn destroy(Admitted { app, principal, query }: Admitted, Id(id): Id) -> Ro
     match (record.status, record.failure) {
         // A teardown that succeeded may still have a failure to report.
         (OperationStatus::Succeeded, left) => {
-            json(StatusCode::OK, &DeleteResult { success: true, error: left.map(Into::into) })
+            ok(&DeleteResult { success: true, error: left.map(Into::into) })
         }
         (_, Some(failure)) => Err(failure.into()),
         (_, None) => Err(ApiFailure::new(ErrorCode::FormationDeleteFailed, "The teardown did not finish.")),
@@ -322,7 +322,7 @@ async fn list(Admitted { app, principal, query }: Admitted) -> RouteResult {
 }
 
 async fn show(Admitted { app, principal, .. }: Admitted, Id(id): Id) -> RouteResult {
-    json(StatusCode::OK, &views::formation(app.control.formation_views.get(&principal, &id.into()).await?))
+    ok(&views::formation(app.control.formation_views.get(&principal, &id.into()).await?))
 }
 
 /// Lists a page of a formation's operations.

@@ -2,7 +2,7 @@
 //! earlier operation, and rotate a generated secret.
 
 use super::formae::{PROJECT, applied, shown};
-use super::{Admitted, BodyReader, Id, RouteResult, detached, json, large_answer};
+use super::{Admitted, BodyReader, Id, RouteResult, detached, large_answer, ok};
 use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
 use crate::parameter::Parameter;
@@ -119,7 +119,7 @@ async fn blame(Admitted { app, principal, query }: Admitted) -> RouteResult {
             provenance: about.map(provenance),
         });
     }
-    json(StatusCode::OK, &answer)
+    ok(&answer)
 }
 
 async fn roll_back(Admitted { app, principal, query }: Admitted, request: Request) -> RouteResult {

@@ -2,7 +2,7 @@
 //! installed.
 
 use super::formae::{PROJECT, QUERY, asked};
-use super::{Admitted, Id, RouteResult, json};
+use super::{Admitted, Id, RouteResult, ok};
 use crate::app::App;
 use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
@@ -10,7 +10,6 @@ use crate::parameter::Parameter;
 use crate::query::Query;
 use crate::routing::get;
 use crate::schema::list_of;
-use axum::http::StatusCode;
 use formwork_api as wire;
 use formwork_control as control;
 use formwork_core_model::ErrorCode;
@@ -103,7 +102,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
 
 async fn stacks(Admitted { app, principal, query }: Admitted) -> RouteResult {
     let found = app.control.inventory.stacks(&principal, &asked(&query)).await?;
-    json(StatusCode::OK, &found)
+    ok(&found)
 }
 
 async fn targets(Admitted { app, principal, query }: Admitted) -> RouteResult {
@@ -118,19 +117,19 @@ async fn targets(Admitted { app, principal, query }: Admitted) -> RouteResult {
         last_seen_at: target.health.last_seen_at.map(Into::into),
         first_unreachable_at: target.health.unreachable_since.map(Into::into),
     };
-    json(StatusCode::OK, &found.into_iter().map(view).collect::<Vec<_>>())
+    ok(&found.into_iter().map(view).collect::<Vec<_>>())
 }
 
 async fn policies(Admitted { app, principal, query }: Admitted) -> RouteResult {
     let found = app.control.inventory.policies(&principal, &asked(&query)).await?;
-    json(StatusCode::OK, &found)
+    ok(&found)
 }
 
 async fn generators(Admitted { app, principal, query }: Admitted) -> RouteResult {
     let asked = asked(&query);
     let found =
         app.control.formae.generators(&principal, asked.project_id.as_ref(), asked.query.as_deref()).await?;
-    json(StatusCode::OK, &found)
+    ok(&found)
 }
 
 /// The resources that the query finds, cut to its `offset` and `limit`. There is no default limit.
@@ -147,7 +146,7 @@ async fn sliced_resources(
 
 async fn resources(Admitted { app, principal, query }: Admitted) -> RouteResult {
     let found = sliced_resources(&app, &principal, &query).await?;
-    json(StatusCode::OK, &found.into_iter().map(resource_view).collect::<Vec<_>>())
+    ok(&found.into_iter().map(resource_view).collect::<Vec<_>>())
 }
 
 /// Lists resources without their properties.
@@ -161,12 +160,12 @@ async fn summary(Admitted { app, principal, query }: Admitted) -> RouteResult {
         }
         brief
     };
-    json(StatusCode::OK, &found.into_iter().map(view).collect::<Vec<_>>())
+    ok(&found.into_iter().map(view).collect::<Vec<_>>())
 }
 
 async fn resource(Admitted { app, principal, query }: Admitted, Id(id): Id) -> RouteResult {
     let found = app.control.inventory.resource(&principal, query.project(), &id).await?;
-    json(StatusCode::OK, &resource_view(found))
+    ok(&resource_view(found))
 }
 
 fn resource_view(resource: control::InventoryResource) -> wire::ListedResource {
@@ -190,7 +189,7 @@ fn resource_view(resource: control::InventoryResource) -> wire::ListedResource {
 
 async fn stats(Admitted { app, principal, query }: Admitted) -> RouteResult {
     let stats = app.control.inventory.stats(&principal, query.project()).await?;
-    json(StatusCode::OK, &stats)
+    ok(&stats)
 }
 
 /// Lists each version of a provider with the stacks that use it.
@@ -201,15 +200,15 @@ async fn provider_uses(Admitted { app, principal, query }: Admitted) -> RouteRes
             views.push(wire::ProviderUse { plugin: plugin.clone(), version, stacks });
         }
     }
-    json(StatusCode::OK, &views)
+    ok(&views)
 }
 
 async fn plugins(Admitted { app, .. }: Admitted) -> RouteResult {
-    json(StatusCode::OK, &app.control.types.plugins().iter().map(plugin_view).collect::<Vec<_>>())
+    ok(&app.control.types.plugins().iter().map(plugin_view).collect::<Vec<_>>())
 }
 
 async fn plugin(Admitted { app, .. }: Admitted, Id(name): Id) -> RouteResult {
-    json(StatusCode::OK, &plugin_view(&app.control.types.plugin(&name)?))
+    ok(&plugin_view(&app.control.types.plugin(&name)?))
 }
 
 /// Returns a plugin's Pkl schema, without its files if the client has them at this digest.
@@ -221,7 +220,7 @@ async fn plugin_schema(Admitted { app, query, .. }: Admitted, Id(name): Id) -> R
     // Reading the schema's files may block.
     let answer = tokio::task::spawn_blocking(move || {
         match source.map_or(Ok(None), |source| source.read(&name, version.as_deref(), digest.as_deref())) {
-            Ok(Some(schema)) => json(StatusCode::OK, &schema),
+            Ok(Some(schema)) => ok(&schema),
             Ok(None) => {
                 Err(ApiFailure::new(ErrorCode::ResourceNotFound, format!("Plugin '{name}' has no schema.")))
             }

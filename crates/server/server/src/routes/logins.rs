@@ -1,6 +1,6 @@
 //! `/logins` and `/whoami`. No response here contains a token (INV-9).
 
-use super::{Admitted, Id, RouteResult, json, page};
+use super::{Admitted, Id, RouteResult, ok, page};
 use crate::credential_views as views;
 use crate::endpoint::Endpoint;
 use crate::parameter::Parameter;
@@ -36,7 +36,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
 
 async fn whoami(Admitted { app, principal, .. }: Admitted) -> RouteResult {
     let identity = app.control.logins.identity(&principal).await?;
-    json(StatusCode::OK, &views::identity(principal, identity))
+    ok(&views::identity(principal, identity))
 }
 
 async fn list(Admitted { app, principal, query }: Admitted) -> RouteResult {

@@ -1,12 +1,11 @@
 //! `/lookups`: reads a data source or a stack's outputs for a forma that is being evaluated.
 
-use super::{Admitted, BodyReader, RouteResult, detached, json};
+use super::{Admitted, BodyReader, RouteResult, detached, ok};
 use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
 use crate::plan_views::lookup_view;
 use crate::routing::post;
 use axum::extract::Request;
-use axum::http::StatusCode;
 use formwork_api as wire;
 use formwork_control::{Gate, LookUp};
 use formwork_core_model::{ProjectId, Secret};
@@ -34,7 +33,7 @@ async fn look_up(Admitted { app, principal, .. }: Admitted, request: Request) ->
         let lookups = &app.control.lookups;
         let roots = lookups.imported_roots(&principal, project.as_ref(), &question, body.recorded).await?;
         let roots = roots.iter().map(|root| serde_json::json!(root)).collect();
-        return json(StatusCode::OK, &wire::LookupAnswer { roots, ..Default::default() });
+        return ok(&wire::LookupAnswer { roots, ..Default::default() });
     }
     let kind = LookupKind::parse(&body.kind)
         .ok_or_else(|| ApiFailure::validation("`kind` must be one of `data`, `stack`, `formation`"))?;
@@ -60,5 +59,5 @@ async fn look_up(Admitted { app, principal, .. }: Admitted, request: Request) ->
         }
         Ok(answer)
     });
-    json(StatusCode::OK, &answer.await?)
+    ok(&answer.await?)
 }

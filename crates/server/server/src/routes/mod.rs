@@ -214,6 +214,11 @@ fn json(status: StatusCode, body: &impl Serialize) -> RouteResult {
     Ok((status, [(header::CONTENT_TYPE, "application/json")], bytes).into_response())
 }
 
+/// A JSON response with the status 200.
+fn ok(body: &impl Serialize) -> RouteResult {
+    json(StatusCode::OK, body)
+}
+
 /// A page of a list, each item turned into what the wire shows.
 fn page<T, W: Serialize>(
     items: impl IntoIterator<Item = T>,
@@ -224,5 +229,5 @@ fn page<T, W: Serialize>(
     let number = |value: usize| u64::try_from(value).unwrap_or(u64::MAX);
     let data = items.into_iter().map(show).collect();
     let page = Page { data, total: number(total), limit: number(slice.limit), offset: number(slice.offset) };
-    json(StatusCode::OK, &page)
+    ok(&page)
 }

@@ -1,7 +1,7 @@
 //! `/module-code`: the packages of Terraform modules, which a client sends before it plans their calls.
 
 use super::formae::PROJECT;
-use super::{Admitted, Id, RouteResult, json};
+use super::{Admitted, Id, RouteResult, ok};
 use crate::app::App;
 use crate::body::read_bytes;
 use crate::endpoint::Endpoint;
@@ -10,7 +10,6 @@ use crate::parameter::Parameter;
 use crate::query::Query;
 use crate::routing::{get, put};
 use axum::extract::Request;
-use axum::http::StatusCode;
 use formwork_control::{Principal, Upload};
 use formwork_core_model::Secret;
 
@@ -59,7 +58,7 @@ async fn offer(
 
 async fn ask(Admitted { app, principal, query }: Admitted, Id(checksum): Id) -> RouteResult {
     let upload = offer(&app, &principal, &checksum, &query).await?;
-    json(StatusCode::OK, &serde_json::json!({ "needed": upload.is_some() }))
+    ok(&serde_json::json!({ "needed": upload.is_some() }))
 }
 
 async fn send(
@@ -74,5 +73,5 @@ async fn send(
     if let Some(upload) = upload {
         app.control.sent_code.store(upload, Secret::new(package.into())).await?;
     }
-    json(StatusCode::OK, &serde_json::json!({ "stored": is_needed }))
+    ok(&serde_json::json!({ "stored": is_needed }))
 }

@@ -1,6 +1,6 @@
 //! `/operations`: show an operation (one run of a plan), follow its events, or cancel it.
 
-use super::{Admitted, BodyReader, Id, RouteResult, json};
+use super::{Admitted, BodyReader, Id, RouteResult, json, ok};
 use crate::endpoint::{Endpoint, PAGING};
 use crate::failure::ApiFailure;
 use crate::parameter::Parameter;
@@ -53,7 +53,7 @@ async fn show(Admitted { app, principal, .. }: Admitted, Id(id): Id) -> RouteRes
     let report = app.control.instance.restore_report(&view.record.id).await?;
     let emergency = app.control.history.emergency(&view.record).await?;
     if report.is_none() && emergency.is_none() {
-        return json(StatusCode::OK, &views::operation(&view));
+        return ok(&views::operation(&view));
     }
     let mut operation = serde_json::json!(views::operation(&view));
     if let Some(report) = report {
@@ -62,7 +62,7 @@ async fn show(Admitted { app, principal, .. }: Admitted, Id(id): Id) -> RouteRes
     if let Some(reason) = emergency {
         operation["emergency"] = reason.into();
     }
-    json(StatusCode::OK, &operation)
+    ok(&operation)
 }
 
 async fn cancel(Admitted { app, principal, .. }: Admitted, Id(id): Id, request: Request) -> RouteResult {
@@ -87,7 +87,7 @@ async fn events(Admitted { app, principal, query }: Admitted, Id(id): Id, header
     events.truncate(limit);
     let next_after = events.last().map_or(after, |event| event.sequence);
     let data = events.into_iter().map(views::operation_event).collect();
-    json(StatusCode::OK, &EventPage { data, next_after, complete })
+    ok(&EventPage { data, next_after, complete })
 }
 
 /// The sequence number after which events are wanted. `Last-Event-ID` overrides the query.

@@ -1,11 +1,10 @@
 //! `/orchestrations/validate`: checking a graph without making an orchestration.
 
-use super::{Admitted, BodyReader, RouteResult, json};
+use super::{Admitted, BodyReader, RouteResult, ok};
 use crate::endpoint::Endpoint;
 use crate::routing::post;
 use crate::views;
 use axum::extract::Request;
-use axum::http::StatusCode;
 use formwork_api as wire;
 use formwork_control::{Gate, Resources};
 use formwork_core_model::Json;
@@ -52,5 +51,5 @@ async fn validate(Admitted { app, principal, .. }: Admitted, request: Request) -
     let reader = BodyReader::in_project(Gate::ValidateOrchestration, app.options.body);
     let members = reader.read_fields(&app, &principal, request, &FIELDS, &REQUIRED).await?;
     let found = Resources::validate_orchestration(&principal, members)?;
-    json(StatusCode::OK, &views::validation(&found))
+    ok(&views::validation(&found))
 }

@@ -1,12 +1,11 @@
 //! `/overview` and `/stacks/{stack}/graph`: views of the state that call no provider.
 
 use super::formae::PROJECT;
-use super::{Admitted, Id, RouteResult, drift, json, page, state};
+use super::{Admitted, Id, RouteResult, drift, ok, page, state};
 use crate::endpoint::{Endpoint, PAGING};
 use crate::failure::ApiFailure;
 use crate::parameter::Parameter;
 use crate::routing::get;
-use axum::http::StatusCode;
 use formwork_api as wire;
 use formwork_control as control;
 
@@ -87,7 +86,7 @@ async fn stacks(Admitted { app, principal, query }: Admitted) -> RouteResult {
             app.control.overview.names(&principal, filter.project_id.as_ref()).await?;
         overview.names = stacks.into_iter().map(name).collect();
         overview.types = types.iter().map(ToString::to_string).collect();
-        return json(StatusCode::OK, &overview);
+        return ok(&overview);
     }
     let is_paged = query.text("limit").or(query.text("offset")).is_some();
     let slice = query.slice()?;
@@ -96,7 +95,7 @@ async fn stacks(Admitted { app, principal, query }: Admitted) -> RouteResult {
     overview.limit = is_paged.then_some(limit as u64);
     overview.total = is_paged.then_some(found.total as u64);
     overview.stacks = found.items.into_iter().map(stack).collect();
-    json(StatusCode::OK, &overview)
+    ok(&overview)
 }
 
 fn status(text: &str) -> Result<control::StackStatus, ApiFailure> {
@@ -194,5 +193,5 @@ async fn graph(Admitted { app, principal, query }: Admitted, Id(stack): Id) -> R
         edges: graph.edges.iter().map(edge).collect(),
         omitted: graph.omitted as u64,
     };
-    json(StatusCode::OK, &view)
+    ok(&view)
 }

@@ -1,7 +1,7 @@
 //! `/plans`: show, check or apply a saved plan of a formation, by its hash.
 
 use super::formations::{WAIT, deployed};
-use super::{Admitted, BodyReader, Id, RouteResult, detached, json};
+use super::{Admitted, BodyReader, Id, RouteResult, detached, ok};
 use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
 use crate::parameter::Parameter;
@@ -61,7 +61,7 @@ async fn show(Admitted { app, principal, query }: Admitted, Id(id): Id) -> Route
     let observe = if query.flag(OBSERVE.name, false)? { ObservePolicy::Live } else { ObservePolicy::Off };
     let options = crate::request_options::of_query(&query)?;
     let saved = app.control.formations.saved_plan(&principal, hash(&id)?, observe, None, &options).await?;
-    json(StatusCode::OK, &crate::plan_views::saved(&saved))
+    ok(&crate::plan_views::saved(&saved))
 }
 
 /// Checks a saved plan against the live objects, as its apply would, and changes nothing.
@@ -76,7 +76,7 @@ async fn check(Admitted { app, principal, query }: Admitted, Id(id): Id, request
     let warnings: Vec<_> = saved.warnings.iter().map(crate::failure::detail).collect();
     answer["warnings"] = serde_json::json!(warnings);
     answer["targets"] = serde_json::json!(crate::plan_views::formation(saved.targets).changes);
-    json(StatusCode::OK, &answer)
+    ok(&answer)
 }
 
 async fn apply(Admitted { app, principal, query }: Admitted, Id(id): Id, request: Request) -> RouteResult {

@@ -1,12 +1,11 @@
 //! `/projects/{project_id}/prices`: a project's whole price list.
 
-use super::{Admitted, BodyReader, Id, RouteResult, detached, json};
+use super::{Admitted, BodyReader, Id, RouteResult, detached, ok};
 use crate::endpoint::{Endpoint, PAGING};
 use crate::failure::ApiFailure;
 use crate::routing::{get, put};
 use crate::schema::{page_of, reference};
 use axum::extract::Request;
-use axum::http::StatusCode;
 use formwork_control::Gate;
 use formwork_core_model::{Json, ProjectId, TypeName};
 use serde_json::json;
@@ -69,7 +68,7 @@ async fn list(Admitted { app, principal, query }: Admitted, Id(id): Id) -> Route
     let answer = json!({
         "data": found.items, "total": found.total, "limit": slice.limit, "offset": slice.offset, "prices": prices,
     });
-    json(StatusCode::OK, &answer)
+    ok(&answer)
 }
 
 /// Adds or updates the prices in the body, all or none.
@@ -83,5 +82,5 @@ async fn set_prices(Admitted { app, principal, .. }: Admitted, Id(id): Id, reque
     let set =
         detached(async move { app.control.resources.set_project_prices(&principal, &project, prices).await })
             .await?;
-    json(StatusCode::OK, &json!({ "data": set, "prices": set }))
+    ok(&json!({ "data": set, "prices": set }))
 }

@@ -1,10 +1,9 @@
 //! `/progress`: how far a request of the caller is.
 
-use super::{Admitted, Id, RouteResult, json};
+use super::{Admitted, Id, RouteResult, ok};
 use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
 use crate::routing::get;
-use axum::http::StatusCode;
 use formwork_api as wire;
 use formwork_core_model::ErrorCode;
 
@@ -26,5 +25,5 @@ async fn progress(Admitted { app, principal, .. }: Admitted, Id(id): Id) -> Rout
         let message = "This server is answering no request of yours with that id.";
         return Err(ApiFailure::new(ErrorCode::ResourceNotFound, message));
     };
-    json(StatusCode::OK, &progress)
+    ok(&progress)
 }

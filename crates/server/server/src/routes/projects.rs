@@ -1,6 +1,6 @@
 //! `/projects`: create, read, update and delete projects.
 
-use super::{Admitted, BodyReader, Id, RouteResult, json, page};
+use super::{Admitted, BodyReader, Id, RouteResult, json, ok, page};
 use crate::endpoint::Endpoint;
 use crate::routing::{delete, get, patch, post};
 use crate::views;
@@ -51,14 +51,14 @@ async fn list(Admitted { app, principal, query }: Admitted) -> RouteResult {
 }
 
 async fn show(Admitted { app, principal, .. }: Admitted, Id(id): Id) -> RouteResult {
-    json(StatusCode::OK, &views::project(app.control.projects.get(&principal, &id.into()).await?))
+    ok(&views::project(app.control.projects.get(&principal, &id.into()).await?))
 }
 
 async fn update(Admitted { app, principal, .. }: Admitted, Id(id): Id, request: Request) -> RouteResult {
     let id = ProjectId::from(id);
     let reader = BodyReader::new(Gate::UpdateProject(id.clone()), app.options.body);
     let body = reader.read_any(&app, &principal, request).await?;
-    json(StatusCode::OK, &views::project(app.control.projects.update(&principal, &id, body).await?))
+    ok(&views::project(app.control.projects.update(&principal, &id, body).await?))
 }
 
 async fn destroy(Admitted { app, principal, .. }: Admitted, Id(id): Id) -> RouteResult {

@@ -1,10 +1,9 @@
 //! `/formations/purge-secret-outputs`: lets an admin remove credentials from the stored outputs of formations.
 
-use super::{Admitted, RouteResult, detached, json};
+use super::{Admitted, RouteResult, detached, ok};
 use crate::endpoint::Endpoint;
 use crate::parameter::Parameter;
 use crate::routing::post;
-use axum::http::StatusCode;
 use formwork_api as wire;
 
 const DRY_RUN: Parameter = Parameter::boolean("dry_run", "Only list the outputs, without removing them.");
@@ -31,5 +30,5 @@ async fn purge(Admitted { app, principal, query }: Admitted) -> RouteResult {
     let purge =
         detached(async move { app.control.formations.purge_secret_outputs(&principal, dry_run).await })
             .await?;
-    json(StatusCode::OK, &purge)
+    ok(&purge)
 }

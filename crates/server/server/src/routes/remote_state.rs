@@ -1,13 +1,12 @@
 //! `/outputs/terraform`: a stack's outputs as a Terraform state without resources, for `terraform_remote_state`.
 
 use super::formae::PROJECT;
-use super::{Admitted, RouteResult, json};
+use super::{Admitted, RouteResult, ok};
 use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
 use crate::guard::REMOTE_STATE_PATH;
 use crate::parameter::Parameter;
 use crate::routing::get;
-use axum::http::StatusCode;
 use formwork_core_model::Json;
 
 const STACK: Parameter = Parameter::string("stack", "The stack's label. Required.");
@@ -39,7 +38,7 @@ async fn outputs(Admitted { app, principal, query }: Admitted) -> RouteResult {
         "outputs": public.chain(secret).collect::<Json>(),
         "resources": [],
     });
-    json(StatusCode::OK, &state)
+    ok(&state)
 }
 
 fn output(value: &Json, is_secret: bool) -> Json {

@@ -1,7 +1,7 @@
 //! `/reviews` and `/approval-requirements`: plans that wait for approval, and the stacks that require it.
 
 use super::formae::{self, PROJECT};
-use super::{Admitted, BodyReader, Id, RouteResult, detached, history, json, large_answer, page, state};
+use super::{Admitted, BodyReader, Id, RouteResult, detached, history, large_answer, ok, page, state};
 use crate::app::App;
 use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
@@ -124,7 +124,7 @@ async fn submit(Admitted { app, principal, query }: Admitted, request: Request) 
     if is_unchanged {
         let supersedes =
             detached(async move { control.reviews.submit_unchanged(&principal, submission).await }).await?;
-        return json(StatusCode::OK, &wire::SupersededReviews { supersedes });
+        return ok(&wire::SupersededReviews { supersedes });
     }
     let review =
         detached(async move { control.reviews.submit(&principal, submission, formae::shown).await }).await?;
@@ -290,7 +290,7 @@ async fn required(Admitted { app, principal, query }: Admitted) -> RouteResult {
             view.restricts_hidden = Some(hidden);
         }
     }
-    json(StatusCode::OK, &views)
+    ok(&views)
 }
 
 fn requirement_of(body: &wire::ApprovalRequirement) -> Result<Requirement, ApiFailure> {

@@ -1,11 +1,10 @@
 //! `/formations/{formation_id}/revisions`: the template and parameters of each deploy of a formation.
 
-use super::{Admitted, Id, RouteResult, json, page};
+use super::{Admitted, Id, RouteResult, ok, page};
 use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
 use crate::routing::get;
 use axum::extract::Path;
-use axum::http::StatusCode;
 use formwork_api as wire;
 use formwork_control as control;
 use formwork_core_model::ErrorCode;
@@ -47,10 +46,7 @@ async fn show(
     let missing = || ApiFailure::new(ErrorCode::ResourceNotFound, "There is no such revision.");
     let Path((formation, number)) = ids.map_err(|_| missing())?;
     let number = number.parse().map_err(|_| missing())?;
-    json(
-        StatusCode::OK,
-        &view(app.control.formation_views.revision(&principal, &formation.into(), number).await?),
-    )
+    ok(&view(app.control.formation_views.revision(&principal, &formation.into(), number).await?))
 }
 
 fn view(revision: control::RevisionView) -> wire::FormationRevision {

@@ -1,7 +1,7 @@
 //! `/rules` and `/rule-tests`: the stored rules that every plan must pass, and trying a rule on past plans.
 
 use super::formae::PROJECT;
-use super::{Admitted, BodyReader, Id, RouteResult, json};
+use super::{Admitted, BodyReader, Id, RouteResult, ok};
 use crate::endpoint::Endpoint;
 use crate::routing::{delete, get, post};
 use axum::extract::Request;
@@ -44,7 +44,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
 
 async fn list(Admitted { app, principal, query }: Admitted) -> RouteResult {
     let found = app.control.rules.list(&principal, query.project().as_ref()).await?;
-    json(StatusCode::OK, &found.into_iter().map(|(name, rule)| view(name, rule)).collect::<Vec<_>>())
+    ok(&found.into_iter().map(|(name, rule)| view(name, rule)).collect::<Vec<_>>())
 }
 
 /// Stores or replaces a rule, and returns it with its warnings.
@@ -56,7 +56,7 @@ async fn store(Admitted { app, principal, .. }: Admitted, request: Request) -> R
         app.control.rules.store(&principal, project.as_ref(), &body.name, body.source).await?;
     let mut stored = view(body.name, rule);
     stored.warnings = warnings.iter().map(warning).collect();
-    json(StatusCode::OK, &stored)
+    ok(&stored)
 }
 
 async fn remove(Admitted { app, principal, query }: Admitted, Id(name): Id) -> RouteResult {
@@ -82,7 +82,7 @@ async fn test(Admitted { app, principal, .. }: Admitted, request: Request) -> Ro
         more: replay.more,
         found: replay.found.into_iter().map(tested).collect(),
     };
-    json(StatusCode::OK, &view)
+    ok(&view)
 }
 
 fn view(name: String, rule: StoredRule) -> wire::Rule {

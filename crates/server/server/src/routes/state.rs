@@ -1,7 +1,7 @@
 //! `/state` and `/outputs`: read and edit the recorded state of resources, and read the outputs of stacks.
 
 use super::formae::{PROJECT, applied};
-use super::{Admitted, BodyReader, RouteResult, detached, json};
+use super::{Admitted, BodyReader, RouteResult, detached, ok};
 use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
 use crate::parameter::Parameter;
@@ -11,7 +11,6 @@ use crate::request_options::{SOURCE_ENVIRONMENT, SOURCE_PROJECT, TAKE_OVER};
 use crate::routing::{get, post};
 use crate::views;
 use axum::extract::Request;
-use axum::http::StatusCode;
 use formwork_api as wire;
 use formwork_control as control;
 use formwork_control::Gate;
@@ -97,7 +96,7 @@ async fn list(Admitted { app, principal, query }: Admitted) -> RouteResult {
                 .await?
         }
     };
-    json(StatusCode::OK, &found.into_iter().map(entry).collect::<Vec<_>>())
+    ok(&found.into_iter().map(entry).collect::<Vec<_>>())
 }
 
 pub(super) fn entry(entry: control::StateEntry) -> wire::StateEntry {
@@ -174,7 +173,7 @@ pub(super) fn move_request(
 
 async fn outputs(Admitted { app, principal, query }: Admitted) -> RouteResult {
     let found = app.control.formae.outputs(&principal, query.project().as_ref()).await?;
-    json(StatusCode::OK, &found)
+    ok(&found)
 }
 
 /// Returns the plain value of one secret output.
@@ -184,5 +183,5 @@ async fn secret_output(Admitted { app, principal, query }: Admitted) -> RouteRes
     };
     let value = app.control.formae.secret_output(&principal, query.project().as_ref(), stack, name).await?;
     let outputs = [(name.to_owned(), value.into_exposed())].into_iter().collect();
-    json(StatusCode::OK, &wire::StackOutputs { stack: stack.to_owned(), outputs, ..Default::default() })
+    ok(&wire::StackOutputs { stack: stack.to_owned(), outputs, ..Default::default() })
 }

@@ -1,6 +1,6 @@
 //! The server itself: whether it is there and ready, its metrics, and what its API is.
 
-use super::{Admitted, RouteResult, json};
+use super::{Admitted, RouteResult, ok};
 use crate::app::App;
 use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
@@ -45,7 +45,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
 
 /// The liveness probe. It needs no token, so it returns only the status and the version.
 async fn health() -> RouteResult {
-    json(StatusCode::OK, &serde_json::json!({ "status": "ok", "version": env!("CARGO_PKG_VERSION") }))
+    ok(&serde_json::json!({ "status": "ok", "version": env!("CARGO_PKG_VERSION") }))
 }
 
 /// The readiness probe: 503 if the server is stopping, its key was rotated or the store fails. The store's error is
@@ -54,7 +54,7 @@ async fn ready(State(app): State<App>) -> RouteResult {
     let reason = match tokio::time::timeout(PROBE, app.control.instance.probe_store()).await {
         _ if app.options.shutdown.is_triggered() => "The server is stopping",
         Ok(Ok(false)) => KEY_ROTATED,
-        Ok(Ok(true)) => return json(StatusCode::OK, &serde_json::json!({ "status": "ready" })),
+        Ok(Ok(true)) => return ok(&serde_json::json!({ "status": "ready" })),
         Ok(Err(error)) => {
             tracing::warn!(error = &error as &dyn std::error::Error, "not ready");
             "The store cannot be read"
@@ -80,5 +80,5 @@ async fn metrics(Admitted { app, principal, .. }: Admitted) -> RouteResult {
 
 /// Returns the OpenAPI document, with the routes of extensions.
 async fn document(State(app): State<App>) -> RouteResult {
-    json(StatusCode::OK, &document_of(&table_with(&app.options.extensions), &table()))
+    ok(&document_of(&table_with(&app.options.extensions), &table()))
 }

@@ -2,13 +2,12 @@
 //! stack into a Terraform configuration and state.
 
 use super::formae::{PROJECT, extracted};
-use super::{Admitted, BodyReader, RouteResult, detached, json};
+use super::{Admitted, BodyReader, RouteResult, detached, ok};
 use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
 use crate::parameter::Parameter;
 use crate::routing::{get, post};
 use axum::extract::Request;
-use axum::http::StatusCode;
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use formwork_api as wire;
@@ -90,7 +89,7 @@ async fn export(Admitted { app, principal, query }: Admitted) -> RouteResult {
         notes: export.notes,
         resources: u64::try_from(export.resources).unwrap_or(u64::MAX),
     };
-    json(StatusCode::OK, &view)
+    ok(&view)
 }
 
 fn file_view(file: ExportedFile) -> wire::ExportFile {

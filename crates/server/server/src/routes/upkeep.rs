@@ -1,7 +1,7 @@
 //! `/admin/{synchronize,check-ttl,reap}` and `/stacks/{stack}/reconcile`: run the server's background jobs on demand.
 
 use super::formae::PROJECT;
-use super::{Admitted, BodyReader, Id, RouteResult, detached, drift, json};
+use super::{Admitted, BodyReader, Id, RouteResult, detached, drift, json, ok};
 use crate::endpoint::Endpoint;
 use crate::routing::post;
 use axum::extract::Request;
@@ -63,7 +63,7 @@ async fn synchronize(Admitted { app, principal, .. }: Admitted, request: Request
     let wanted = control::Synchronize { project_id: body.project_id.map(ProjectId::from), query: body.query };
     // Not detached: a sync that is cancelled leaves nothing half done.
     let seen = app.control.sync.synchronize(&principal, &wanted).await?;
-    json(StatusCode::OK, &view(seen))
+    ok(&view(seen))
 }
 
 fn view(seen: control::Synchronized) -> wire::Synchronized {
@@ -109,7 +109,7 @@ async fn check_ttl(Admitted { app, principal, query }: Admitted) -> RouteResult 
         };
         wire::PolicyActed { stack: action.stack, command_id, reason }
     };
-    json(StatusCode::OK, &acted.into_iter().map(view).collect::<Vec<_>>())
+    ok(&acted.into_iter().map(view).collect::<Vec<_>>())
 }
 
 /// Reconciles a stack by its policy. The status is 202 if that starts an operation, and otherwise 200.
@@ -133,5 +133,5 @@ async fn reap(Admitted { app, principal, query }: Admitted) -> RouteResult {
         targets: report.targets,
         command_id: Some(report.operation.to_string()),
     };
-    json(StatusCode::OK, &reaping.map_or_default(view))
+    ok(&reaping.map_or_default(view))
 }

@@ -1,6 +1,6 @@
 //! `/users` and `/service-accounts`. Only the response to a login contains its token (INV-9).
 
-use super::{Admitted, BodyReader, Id, RouteResult, json, page};
+use super::{Admitted, BodyReader, Id, RouteResult, json, ok, page};
 use crate::app::App;
 use crate::credential_views::{user as shown, warn_of_ended, warn_of_kept};
 use crate::endpoint::Endpoint;
@@ -118,12 +118,12 @@ async fn bootstrap(State(app): State<App>, peer: Peer, request: Request) -> Rout
 async fn login(State(app): State<App>, Source(source): Source, request: Request) -> RouteResult {
     let body: Credentials = BodyReader::open(CREDENTIALS_BODY).read_open(&app, request).await?;
     let login = app.control.users.login(&body.username, Secret::new(body.password), &source).await?;
-    json(StatusCode::OK, &views::login(login))
+    ok(&views::login(login))
 }
 
 /// Returns the user of the request's credential.
 async fn me(Admitted { app, principal, .. }: Admitted) -> RouteResult {
-    json(StatusCode::OK, &shown(app.control.users.current(&principal).await?))
+    ok(&shown(app.control.users.current(&principal).await?))
 }
 
 async fn create(Admitted { app, principal, .. }: Admitted, request: Request) -> RouteResult {
@@ -144,7 +144,7 @@ async fn list(Admitted { app, principal, query }: Admitted) -> RouteResult {
 }
 
 async fn show(Admitted { app, principal, .. }: Admitted, Id(id): Id) -> RouteResult {
-    json(StatusCode::OK, &shown(app.control.users.get(&principal, &id).await?))
+    ok(&shown(app.control.users.get(&principal, &id).await?))
 }
 
 /// Deletes a user, and warns about the keys and tokens that stop working too.
@@ -163,7 +163,7 @@ async fn update(Admitted { app, principal, .. }: Admitted, Id(id): Id, request: 
         ci_accounts: body.ci_accounts,
     };
     let (user, kept) = app.control.users.update(&principal, &id, change).await?;
-    Ok(warn_of_kept(json(StatusCode::OK, &shown(user))?, &kept))
+    Ok(warn_of_kept(ok(&shown(user))?, &kept))
 }
 
 async fn change_password(

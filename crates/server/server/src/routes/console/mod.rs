@@ -3,7 +3,7 @@
 pub(crate) mod files;
 
 use super::sign_on::start_url;
-use super::{Admitted, BodyReader, RouteResult, json};
+use super::{Admitted, BodyReader, RouteResult, json, ok};
 use crate::app::App;
 use crate::cookies::{self, LOGIN};
 use crate::endpoint::Endpoint;
@@ -56,7 +56,7 @@ async fn options(State(app): State<App>) -> RouteResult {
             options.providers.push(wire::ConsoleProvider { url: start_url(site, &name, CONSOLE), name });
         }
     }
-    json(StatusCode::OK, &options)
+    ok(&options)
 }
 
 /// Creates a code that signs a browser in as the caller, with a link if the server knows its own address.

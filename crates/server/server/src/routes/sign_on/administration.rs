@@ -2,7 +2,7 @@
 
 use crate::app::App;
 use crate::endpoint::{Endpoint, PAGING};
-use crate::routes::{Admitted, BodyReader, Id, RouteResult, json, page};
+use crate::routes::{Admitted, BodyReader, Id, RouteResult, json, ok, page};
 use crate::routing::{MethodHandler, delete, get, patch, post};
 use crate::schema::{page_of, reference};
 use crate::views;
@@ -101,7 +101,7 @@ async fn list_providers(Admitted { app, principal, query }: Admitted) -> RouteRe
 }
 
 async fn get_provider(Admitted { app, principal, .. }: Admitted, Id(id): Id) -> RouteResult {
-    json(StatusCode::OK, &provider(app.control.identity_providers.get(&principal, &id).await?))
+    ok(&provider(app.control.identity_providers.get(&principal, &id).await?))
 }
 
 async fn update_provider(
@@ -114,10 +114,7 @@ async fn update_provider(
         reader.read(&app, &principal, request).await?;
     let change =
         ProviderChange { client_id, client_secret: client_secret.map(Secret::new), scopes, groups_claim };
-    json(
-        StatusCode::OK,
-        &provider(app.control.identity_providers.update(&principal, &id, name, change).await?),
-    )
+    ok(&provider(app.control.identity_providers.update(&principal, &id, name, change).await?))
 }
 
 async fn delete_provider(Admitted { app, principal, .. }: Admitted, Id(id): Id) -> RouteResult {
@@ -147,12 +144,12 @@ async fn list_rules(Admitted { app, principal, query }: Admitted) -> RouteResult
 }
 
 async fn get_rule(Admitted { app, principal, .. }: Admitted, Id(id): Id) -> RouteResult {
-    json(StatusCode::OK, &rule(app.control.sign_on_rules.get(&principal, &id).await?))
+    ok(&rule(app.control.sign_on_rules.get(&principal, &id).await?))
 }
 
 async fn update_rule(Admitted { app, principal, .. }: Admitted, Id(id): Id, request: Request) -> RouteResult {
     let body = reader(&app, "sign-on-rules:UpdateSignOnRule", RULE).read(&app, &principal, request).await?;
-    json(StatusCode::OK, &rule(app.control.sign_on_rules.update(&principal, &id, rule_change(body)).await?))
+    ok(&rule(app.control.sign_on_rules.update(&principal, &id, rule_change(body)).await?))
 }
 
 async fn delete_rule(Admitted { app, principal, .. }: Admitted, Id(id): Id) -> RouteResult {

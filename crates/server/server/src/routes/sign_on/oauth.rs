@@ -5,7 +5,7 @@ use crate::app::App;
 use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
 use crate::peer::Source;
-use crate::routes::{BodyReader, RouteResult, json};
+use crate::routes::{BodyReader, RouteResult, json, ok};
 use crate::routing::post;
 use axum::extract::{Request, State};
 use axum::http::{StatusCode, header};
@@ -46,7 +46,7 @@ async fn device(State(app): State<App>, Source(source): Source) -> RouteResult {
         expires_in: codes.expires_in,
         interval: POLL_SECONDS,
     };
-    json(StatusCode::OK, &answer)
+    ok(&answer)
 }
 
 /// The OAuth token endpoint: polls a device code, or exchanges a token for a login.
@@ -81,7 +81,7 @@ async fn token(State(app): State<App>, Source(source): Source, request: Request)
     };
     // An error that has an OAuth code is sent in OAuth's form, and any other in the API's.
     match outcome {
-        Ok(signed_in) => json(StatusCode::OK, &issued(signed_in)),
+        Ok(signed_in) => ok(&issued(signed_in)),
         Err(error) => match error.meta.as_ref().and_then(|meta| meta[OAUTH_ERROR].as_str()) {
             Some(code) => refusal(code, &error.message),
             None => Err(error.into()),
