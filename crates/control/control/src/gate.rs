@@ -105,6 +105,7 @@ impl Gatekeeper {
         gate: &'a Gate,
     ) -> BoxFuture<'a, Result<(), ControlError>> {
         Box::pin(async move {
+            let project_to_write = |named, action| self.authoriser.project_to_write(principal, named, action);
             match gate {
                 Gate::Open => Ok(()),
                 Gate::PlanFormation(named) => {
@@ -112,26 +113,18 @@ impl Gatekeeper {
                     authorise::check_allowed(principal, &Formations::planning(&project, None))
                 }
                 Gate::CreateFormation(named) => {
-                    let project = self
-                        .authoriser
-                        .project_to_write(principal, named.as_ref(), "formations:CreateFormation")
-                        .await?;
-                    self.authoriser.permit(principal, &Formations::creating(&project), "").await.map(drop)
+                    let project = project_to_write(named.as_ref(), "formations:CreateFormation").await?;
+                    self.permit(principal, &Formations::creating(&project), "").await
                 }
                 Gate::UpdateFormation(id) => {
                     let record = load_formation(&self.services, principal, id).await?;
-                    self.authoriser
-                        .permit(principal, &record.access_request("formations:UpdateFormation"), id.as_str())
+                    self.permit(principal, &record.access_request("formations:UpdateFormation"), id.as_str())
                         .await
-                        .map(drop)
                 }
                 Gate::ApplyPlan(hash) => self.formations.gate_apply(principal, *hash).await,
                 Gate::ApplyForma(named) => {
-                    let project = self
-                        .authoriser
-                        .project_to_write(principal, named.as_ref(), "stacks:ApplyStack")
-                        .await?;
-                    self.authoriser.permit(principal, &Formae::applying(&project), "").await.map(drop)
+                    let project = project_to_write(named.as_ref(), "stacks:ApplyStack").await?;
+                    self.permit(principal, &Formae::applying(&project), "").await
                 }
                 Gate::PlanForma(named) => {
                     let project = authorise::project_of(principal, named.as_ref())?;
@@ -146,7 +139,7 @@ impl Gatekeeper {
                         project.as_ref(),
                         Target::New(&Json::Null),
                     )?;
-                    self.authoriser.permit(principal, &request, "").await.map(drop)
+                    self.permit(principal, &request, "").await
                 }
                 Gate::UpdateResource(type_name, id) => {
                     let access = self.resources.access(type_name)?;
@@ -157,36 +150,27 @@ impl Gatekeeper {
                         object.project.as_ref(),
                         Target::Stored(&object),
                     )?;
-                    self.authoriser.permit(principal, &request, id).await.map(drop)
+                    self.permit(principal, &request, id).await
                 }
                 Gate::ActOnResource(type_name, id, action) => {
                     let access = self.resources.access(type_name)?;
                     let object = self.resources.resource(principal, type_name, id).await?;
                     let request = access.doing(principal, action.operation, &object);
-                    self.authoriser.permit(principal, &request, id).await.map(drop)
+                    self.permit(principal, &request, id).await
                 }
                 Gate::ValidateOrchestration(named) => {
                     Resources::check_may_validate(principal, named.as_ref())
                 }
                 Gate::UploadFile(named) => {
-                    let project = self
-                        .authoriser
-                        .project_to_write(principal, named.as_ref(), "files:UploadFile")
-                        .await?;
-                    self.authoriser.permit(principal, &Resources::uploading(&project), "").await.map(drop)
+                    let project = project_to_write(named.as_ref(), "files:UploadFile").await?;
+                    self.permit(principal, &Resources::uploading(&project), "").await
                 }
                 Gate::UpdateProject(project) => {
-                    let _ = self
-                        .authoriser
-                        .permit(principal, &Projects::updating(project), project.as_str())
-                        .await?;
+                    self.permit(principal, &Projects::updating(project), project.as_str()).await?;
                     check_project_exists(&self.services, project).await
                 }
                 Gate::SetPrices(project) => {
-                    let _ = self
-                        .authoriser
-                        .permit(principal, &Resources::pricing(project), project.as_str())
-                        .await?;
+                    self.permit(principal, &Resources::pricing(project), project.as_str()).await?;
                     check_project_exists(&self.services, project).await
                 }
                 Gate::CreateToken(named) => {
@@ -194,12 +178,21 @@ impl Gatekeeper {
                     self.tokens.permit_token(principal, "tokens:CreateToken", "").await.map(drop)
                 }
                 Gate::AttachPolicies(user) => self.users.gate_attach(principal, user).await,
-                Gate::Admin { action, srn_type } => self
-                    .authoriser
-                    .permit(principal, &AccessRequest::global(*action, Srn::any_global(srn_type)), "")
-                    .await
-                    .map(drop),
+                Gate::Admin { action, srn_type } => {
+                    self.permit(principal, &AccessRequest::global(*action, Srn::any_global(srn_type)), "")
+                        .await
+                }
             }
         })
+    }
+
+    /// Decides a write, and audits a refusal. The permit is dropped, because a gate writes nothing.
+    async fn permit(
+        &self,
+        principal: &Principal,
+        request: &AccessRequest<'_>,
+        subject: &str,
+    ) -> Result<(), ControlError> {
+        self.authoriser.permit(principal, request, subject).await.map(drop)
     }
 }
