@@ -50,12 +50,7 @@ impl Hooks for Finisher {
                 // A forma's stack that the operation has emptied is deleted, with all records about it.
                 if let Some(deletion) = emptied(&*self.reader, stack, &object, ending).await? {
                     writes.extend([deletion, formwork_deploy::authorise::forgotten_guest(&stack.id)]);
-                    writes.extend([
-                        KnownDrift::deletion(&stack.id),
-                        read_log::deletion(&stack.id),
-                        needs_refresh::deletion(&stack.id),
-                        StackVersions::deletion(&stack.id),
-                    ]);
+                    writes.extend(side_record_deletions(&stack.id));
                     writes.push(formwork_deploy::shared::history::confirmations::deletion(&stack.id));
                 } else {
                     writes.extend(confirmed(&*self.reader, object, ending).await?);
@@ -138,16 +133,7 @@ impl Finisher {
         ending: &Ending<'_>,
     ) -> Result<Vec<ObjectWrite>, StoreError> {
         match doc.status {
-            FormationStatus::Deleted => Ok([
-                forget_revisions(doc, id),
-                vec![
-                    KnownDrift::deletion(id),
-                    read_log::deletion(id),
-                    needs_refresh::deletion(id),
-                    StackVersions::deletion(id),
-                ],
-            ]
-            .concat()),
+            FormationStatus::Deleted => Ok([forget_revisions(doc, id), side_record_deletions(id)].concat()),
             FormationStatus::Active => {
                 let operation = self.reader.operation(ending.operation).await?;
                 let actor = operation.map_or_else(|| "".into(), |operation| operation.actor);
@@ -205,4 +191,14 @@ fn update_outputs(doc: &mut FormationDoc, id: &StackId, ending: &Ending<'_>) {
     let outputs = outputs.into_iter().map(|(name, value)| (name.to_string(), value));
     doc.outputs = Some(Json::Object(outputs.collect()));
     doc.resolved_metadata = metadata;
+}
+
+/// Deletes the records that are kept beside a stack or a formation.
+fn side_record_deletions(id: &StackId) -> Vec<ObjectWrite> {
+    vec![
+        KnownDrift::deletion(id),
+        read_log::deletion(id),
+        needs_refresh::deletion(id),
+        StackVersions::deletion(id),
+    ]
 }
