@@ -23,8 +23,8 @@ use formwork_commands::template::FormationViews;
 use formwork_core_model::generator::{GENERATION, is_generator};
 use formwork_core_model::target::TargetView;
 use formwork_core_model::{
-    DeletionPolicy, ErrorCode, Json, Lifecycle, ProjectId, Row, Stored, TargetName, name_problem,
-    target_stack, with_value,
+    DeletionPolicy, ErrorCode, Json, Label, Lifecycle, ProjectId, Row, Stored, TargetName, TypeName,
+    name_problem, target_stack, with_value,
 };
 use formwork_deploy::locate::scopes::{ScopeSource, Scopes};
 use formwork_deploy::observe::drift::known_drift::KnownDrift;
@@ -346,22 +346,9 @@ impl Extractor {
                 let properties = self.declarable(&doc.type_name, &doc.properties);
                 discovered.insert(input.resources.len(), doc.clone());
                 input.resources.push(FoundResource {
-                    label: doc.label.as_str().into(),
-                    type_name: doc.type_name,
-                    stack: None,
-                    target: doc.target,
-                    version: None,
                     native_id: Some(doc.native_id),
-                    group: None,
-                    alias: None,
-                    replace_order: None,
-                    holds_only_secret: None,
-                    is_distinct: false,
-                    notes: Vec::new(),
-                    public_texts: Vec::new(),
-                    lifecycle: Lifecycle::default(),
-                    deletion_policy: DeletionPolicy::Delete,
                     properties,
+                    ..blank_resource(doc.label.as_str().into(), doc.type_name, doc.target)
                 });
             }
         }
@@ -428,22 +415,16 @@ fn managed(
     }
     let annotations = Annotations::of_row(row);
     Some(FoundResource {
-        label: row.label.clone(),
-        type_name: row.type_name.clone(),
         stack: Some(Arc::clone(stack)),
-        target: object.target.name.clone(),
         native_id: Some(object.native_id.clone()),
-        version: None,
         properties,
         group: annotations.group,
-        alias: None,
         replace_order: annotations.replace_order,
         holds_only_secret: annotations.holds_only_secret,
         is_distinct: annotations.is_distinct,
-        notes: Vec::new(),
-        public_texts: Vec::new(),
         lifecycle,
         deletion_policy: object.deletion_policy,
+        ..blank_resource(row.label.clone(), row.type_name.clone(), object.target.name.clone())
     })
 }
 
@@ -466,5 +447,27 @@ fn output_left_out(stack: &str, name: &str) -> Report {
         loss: Loss::PropertyLeftOut,
         message: "it is secret, or refers to a resource that does not exist or that you may not list"
             .to_owned(),
+    }
+}
+
+/// An unmanaged resource without an object, properties or annotations.
+fn blank_resource(label: Label, type_name: TypeName, target: TargetName) -> FoundResource {
+    FoundResource {
+        label,
+        type_name,
+        stack: None,
+        target,
+        version: None,
+        native_id: None,
+        group: None,
+        alias: None,
+        replace_order: None,
+        holds_only_secret: None,
+        is_distinct: false,
+        notes: Vec::new(),
+        public_texts: Vec::new(),
+        lifecycle: Lifecycle::default(),
+        deletion_policy: DeletionPolicy::Delete,
+        properties: Observed::default(),
     }
 }

@@ -1,6 +1,6 @@
 //! Renders resources as a formation template. Unmanaged resources become imports, and secrets become parameters.
 
-use super::ExtractInput;
+use super::{ExtractInput, blank_resource};
 use formwork_core_model::{
     Catalog, DeletionPolicy, Json, Path, Ref, RefPath, RefTarget, Segment, TARGET_TYPE, Tree,
 };
@@ -95,25 +95,11 @@ fn key_of(resource: &FoundResource) -> Key<'_> {
 /// In a template a target is a resource.
 fn as_resource(target: &FoundTarget) -> FoundResource {
     let namespace = Observed::Plain(json!(target.namespace));
+    let properties =
+        Observed::object([("namespace".into(), namespace), ("config".into(), target.config.clone())].into());
     FoundResource {
-        label: target.label.as_str().into(),
-        type_name: TARGET_TYPE.into(),
-        stack: None,
-        target: "".into(),
-        version: None,
-        native_id: None,
-        group: None,
-        alias: None,
-        replace_order: None,
-        holds_only_secret: None,
-        is_distinct: false,
-        notes: Vec::new(),
-        public_texts: Vec::new(),
-        lifecycle: formwork_core_model::Lifecycle::default(),
-        deletion_policy: DeletionPolicy::Delete,
-        properties: Observed::object(
-            [("namespace".into(), namespace), ("config".into(), target.config.clone())].into(),
-        ),
+        properties,
+        ..blank_resource(target.label.as_str().into(), TARGET_TYPE.into(), "".into())
     }
 }
 

@@ -272,22 +272,14 @@ fn extract_input(
     let mut linkable = Vec::new();
     for (object, found) in objects.into_iter().zip(imported) {
         let resource = FoundResource {
-            label: object.label.clone(),
-            type_name: object.type_name.clone(),
             stack: Some(Arc::clone(&stack)),
-            target: object.target.clone(),
-            version: None,
             native_id: found.as_ref().map(|found| found.answer.native_id.clone()),
             group: object.group.clone(),
-            alias: None,
+
             replace_order: object.instance.replace_order(),
-            holds_only_secret: None,
-            is_distinct: false,
-            notes: Vec::new(),
-            public_texts: Vec::new(),
+
             deletion_policy: object.instance.deletion_policy(),
-            lifecycle: formwork_core_model::Lifecycle::default(),
-            properties: Observed::default(),
+            ..super::blank_resource(object.label.clone(), object.type_name.clone(), object.target.clone())
         };
         let report = |loss, message: &str| resource.report(String::new(), loss, message);
         let Some(ImportedObject { answer, .. }) = found else {
