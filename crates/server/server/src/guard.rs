@@ -40,7 +40,11 @@ fn needs_token(app: &App, request: &Request) -> bool {
 }
 
 /// Authenticates a request that needs a token, and asks each extension to admit the caller.
-pub(crate) async fn authenticate(State(app): State<App>, mut request: Request, next: Next) -> Response {
+pub(crate) async fn authenticate(
+    State(app): State<App>,
+    mut request: Request,
+    next: Next,
+) -> Result<Response, ApiFailure> {
     // Terraform's `http` backend cannot send a bearer token. No other route takes a login that a browser repeats by itself.
     if request.uri().path().strip_prefix("/api/v1") == Some(REMOTE_STATE_PATH) {
         accept_basic(request.headers_mut());
@@ -52,36 +56,23 @@ pub(crate) async fn authenticate(State(app): State<App>, mut request: Request, n
     // After a rotation of the instance key, only the health probes are still served.
     let checking = (!PROBES.contains(&request.uri().path())).then(|| require_current_key(&app));
     let (key, caller) = join(OptionFuture::from(checking), OptionFuture::from(signing_in)).await;
-    if let Some(Err(failure)) = key {
-        return failure.into_response();
-    }
-    if let Some(caller) = caller {
-        let mut caller = match caller {
-            Ok(caller) => caller,
-            Err(failure) => return failure.into_response(),
-        };
-        if let Err(failure) = choose_default_project(&app, &mut caller.0, request.uri()).await {
-            return failure.into_response();
-        }
+    key.transpose()?;
+    if let Some(mut caller) = caller.transpose()? {
+        choose_default_project(&app, &mut caller.0, request.uri()).await?;
         caller.0.via.report = crate::client_headers::report(request.headers()).map(Into::into);
-        caller.0.via.selection = match crate::client_headers::environment_selection(request.headers()) {
-            Ok(selection) => selection.map(Into::into),
-            Err(failure) => return failure.into_response(),
-        };
+        caller.0.via.selection = crate::client_headers::environment_selection(request.headers())?.map(Into::into);
         if !crate::progress::is_poll(&request) {
             for extension in app.options.extensions.iter() {
-                if let Err(refusal) = extension.admit(&caller.0).await {
-                    return ApiFailure::from(refusal).into_response();
-                }
+                extension.admit(&caller.0).await?;
             }
         }
         // A long request or a stream checks its credential again while it runs.
         let watch = Watch::new(app, request.method().clone(), request.headers().clone(), caller.0.clone());
         request.extensions_mut().insert(watch.clone());
         request.extensions_mut().insert(caller);
-        return watch.stream(next.run(request).await);
+        return Ok(watch.stream(next.run(request).await));
     }
-    next.run(request).await
+    Ok(next.run(request).await)
 }
 
 /// Makes the project in a query's `default_project` the caller's default.
