@@ -138,11 +138,7 @@ fn with_error_body(head: &[u8]) -> Option<Bytes> {
 
 /// A whole response with the standard error body, after which the connection is closed.
 pub(crate) fn rejection(status: StatusCode, message: &str) -> Option<Bytes> {
-    let error = ErrorDetail {
-        code: ErrorCode::RequestRejected.as_str().to_owned(),
-        message: message.into(),
-        meta: None,
-    };
+    let error = ErrorDetail::new(ErrorCode::RequestRejected, message, None);
     let body = serde_json::to_string(&ErrorBody { error }).ok()?;
     let reason = status.canonical_reason().unwrap_or_default();
     let length = body.len();

@@ -66,7 +66,7 @@ async fn show(Admitted { app, principal, .. }: Admitted, Id(id): Id) -> RouteRes
 }
 
 async fn cancel(Admitted { app, principal, .. }: Admitted, Id(id): Id, request: Request) -> RouteResult {
-    let reader = BodyReader { optional: true, ..BodyReader::open(app.options.body) };
+    let reader = BodyReader::open(app.options.body).or_empty();
     let body: CancelOperation = reader.read(&app, &principal, request).await?;
     let id = app.control.operations.resolve_invocation(&principal, id.into()).await?;
     app.control.operations.cancel(&principal, &id, body.force).await?;
