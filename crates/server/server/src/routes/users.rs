@@ -18,12 +18,10 @@ use formwork_secret::Secret;
 
 pub(crate) fn endpoints() -> Vec<Endpoint> {
     let mut all = public();
-    all.push(
+    all.extend([
         Endpoint::new("/users/me", "getCurrentUser", "Get the user of the credential", get(me))
             .returns::<wire::User>(200)
             .refuses(&[401, 404]),
-    );
-    all.push(
         Endpoint::new(
             "/users/me/password",
             "changePassword",
@@ -33,7 +31,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         .takes::<ChangePassword>()
         .answers_nothing()
         .refuses(&[400, 401, 403, 409, 413, 429]),
-    );
+    ]);
     all.extend(administration());
     all
 }
