@@ -107,13 +107,8 @@ impl Users {
                 match authenticator.verify_password(user.username(), current, source, record.at).await {
                     Ok(seen) if seen.id() == user.id() => {
                         let password = Some(self.hash_for(&seen, new).await?);
-                        return self
-                            .store_change(
-                                principal,
-                                CheckedChange { seen, role: None, password, ci_accounts: None },
-                                record,
-                            )
-                            .await;
+                        let change = CheckedChange { seen, role: None, password, ci_accounts: None };
+                        return self.store_change(principal, change, record).await;
                     }
                     Ok(_) | Err(IdentityError::InvalidLogin) => "The current password is wrong.",
                     Err(error) => return Err(error.into()),

@@ -117,10 +117,8 @@ impl Users {
         offset: usize,
     ) -> BoxFuture<'a, Result<Page<UserView>, ControlError>> {
         Box::pin(async move {
-            authorise::check_allowed(
-                principal,
-                &AccessRequest::global("users:ListUsers", Srn::any_global(TYPE)),
-            )?;
+            let request = AccessRequest::global("users:ListUsers", Srn::any_global(TYPE));
+            authorise::check_allowed(principal, &request)?;
             let page = self.services.reader.objects(&all(limit, offset)).await?;
             let views = page.items.into_iter().map(|object| UserRecord::decode(object).map(UserRecord::view));
             Ok(Page { items: views.collect::<Result<_, _>>()?, total: page.total })

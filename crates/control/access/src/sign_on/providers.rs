@@ -139,10 +139,8 @@ impl IdentityProviders {
     ) -> BoxFuture<'a, Result<Provider, ControlError>> {
         Box::pin(async move {
             let found = provider(&*self.services.reader, id).await;
-            authorise::check_allowed(
-                principal,
-                &access_request("GetIdentityProvider", found.as_ref().map_or(id, |stored| &stored.id)),
-            )?;
+            let id = found.as_ref().map_or(id, |stored| &stored.id);
+            authorise::check_allowed(principal, &access_request("GetIdentityProvider", id))?;
             found
         })
     }

@@ -112,10 +112,8 @@ impl SignOnRules {
     ) -> BoxFuture<'a, Result<Rule, ControlError>> {
         Box::pin(async move {
             let found = self.rule(id).await;
-            authorise::check_allowed(
-                principal,
-                &access_request("GetSignOnRule", found.as_ref().map_or(id, |rule| &rule.id)),
-            )?;
+            let id = found.as_ref().map_or(id, |rule| &rule.id);
+            authorise::check_allowed(principal, &access_request("GetSignOnRule", id))?;
             found
         })
     }

@@ -196,14 +196,10 @@ fn proposal(
 }
 
 async fn list(Admitted { app, principal, query }: Admitted) -> RouteResult {
-    let status =
-        query.text(STATUS.name).map(|text| serde_json::from_value(text.into())).transpose().map_err(
-            |_| {
-                ApiFailure::validation(
-                    "`status` must be `pending`, `approved`, `rejected`, `applied` or `outdated`",
-                )
-            },
-        )?;
+    let status = query.text(STATUS.name).map(|text| serde_json::from_value(text.into())).transpose();
+    let status = status.map_err(|_| {
+        ApiFailure::validation("`status` must be `pending`, `approved`, `rejected`, `applied` or `outdated`")
+    })?;
     let project = query.project();
     let slice = query.slice()?;
     let filter = control::ReviewFilter {

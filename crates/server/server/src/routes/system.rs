@@ -71,11 +71,8 @@ async fn metrics(Admitted { app, principal, .. }: Admitted) -> RouteResult {
         let message = "This process has no metrics: they need `formwork server start`, built with the feature `telemetry`";
         return Err(ApiFailure::new(ErrorCode::ResourceNotFound, message));
     };
-    Ok((
-        [(header::CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")],
-        monitor.metrics(&instance_metrics),
-    )
-        .into_response())
+    let headers = [(header::CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")];
+    Ok((headers, monitor.metrics(&instance_metrics)).into_response())
 }
 
 /// Returns the OpenAPI document, with the routes of extensions.
