@@ -275,9 +275,7 @@ fn extract_input(
             stack: Some(Arc::clone(&stack)),
             native_id: found.as_ref().map(|found| found.answer.native_id.clone()),
             group: object.group.clone(),
-
             replace_order: object.instance.replace_order(),
-
             deletion_policy: object.instance.deletion_policy(),
             ..super::blank_resource(object.label.clone(), object.type_name.clone(), object.target.clone())
         };
