@@ -1,14 +1,13 @@
 //! Approves, rejects and applies reviews.
 
 use crate::requirements::MAX_APPROVERS;
-use crate::{Review, Reviews, knows_stack, sees, teams, view, with_pull_request};
+use crate::{Review, Reviews, knows_stack, review_event, sees, teams, view, with_pull_request};
 use formwork_access::authorise::{self, Permit};
 use formwork_access::stacks::{APPROVE, stack_request};
-use formwork_core_model::{ErrorCode, Json, PlanHash};
+use formwork_core_model::{ErrorCode, PlanHash};
 use formwork_deploy::approval::{Decision, Requirements, ReviewRecord};
 use formwork_deploy::shared::request::options::RequestOptions;
 use formwork_identity::Principal;
-use formwork_platform::work::Event;
 use formwork_services::error::ControlError;
 use formwork_services::services::notifier::{described, some_names};
 use formwork_store_core::{ObjectWrite, Original, ReviewStatus};
@@ -295,17 +294,12 @@ impl Reviews {
             ReviewVerdict::Rejected => "Rejected".to_owned(),
             ReviewVerdict::Withdrawn | ReviewVerdict::Obsolete => "Withdrawn".to_owned(),
         };
-        let event = Event {
-            project: &record.project,
-            name: if verdict == ReviewVerdict::Approved {
-                "stacks.review.approved"
-            } else {
-                "stacks.review.rejected"
-            },
-            resource_type: "review",
-            resource_id: &record.id,
-            data: &Json::Null,
+        let name = if verdict == ReviewVerdict::Approved {
+            "stacks.review.approved"
+        } else {
+            "stacks.review.rejected"
         };
+        let event = review_event(record, name);
         let person = &decision.by.name;
         let audience = self.services.notifier.audience(event, decision.at).await?;
         Ok(audience.writes(|subscriber| {

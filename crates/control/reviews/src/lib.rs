@@ -39,6 +39,7 @@ use formwork_deploy::assess::guards::assumptions::LaterChanges;
 use formwork_deploy::pipeline::Pipeline;
 use formwork_deploy::shared::history::confirmations::later_confirmation;
 use formwork_identity::{ClientReport, Principal};
+use formwork_platform::work::Event;
 use formwork_services::error::ControlError;
 use formwork_services::records::writes::write_all;
 use formwork_services::services::Services;
@@ -415,4 +416,15 @@ fn with_pull_request(mut data: Json, record: &ReviewRecord) -> Json {
         data["pull_request"] = serde_json::json!(pull_request);
     }
     data
+}
+
+/// An event about a review. Each subscriber gets data of its own.
+fn review_event<'a>(record: &'a ReviewRecord, name: &'static str) -> Event<'a> {
+    Event {
+        project: &record.project,
+        name,
+        resource_type: "review",
+        resource_id: &record.id,
+        data: &Json::Null,
+    }
 }

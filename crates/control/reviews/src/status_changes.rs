@@ -3,10 +3,9 @@
 //! A status follows from the clock, the users, the requirements and the state. So a server compares it regularly with the
 //! one that it last announced.
 
-use crate::{Review, Reviews, sees, view, with_pull_request};
-use formwork_core_model::{ErrorCode, Json};
+use crate::{Review, Reviews, review_event, sees, view, with_pull_request};
+use formwork_core_model::ErrorCode;
 use formwork_deploy::approval::{Requirements, ReviewDoc, ReviewRecord};
-use formwork_platform::work::Event;
 use formwork_services::error::ControlError;
 use formwork_services::services::notifier::described;
 use formwork_store_core::{Record as _, ReviewStatus};
@@ -42,13 +41,7 @@ impl Reviews {
         }
         record.doc.is_announced_as_approved = is_approved;
         let required = Requirements::load(&*self.services.reader, &record.project).await?;
-        let event = Event {
-            project: &record.project,
-            name: "stacks.review.changed",
-            resource_type: "review",
-            resource_id: &record.id,
-            data: &Json::Null,
-        };
+        let event = review_event(&record, "stacks.review.changed");
         let audience = self.services.notifier.audience(event, self.services.clock.now()).await?;
         let mut writes = record.writes();
         writes.extend(audience.writes(|subscriber| {

@@ -5,7 +5,7 @@
 use crate::coverage::Coverage;
 use crate::proposal::{Proposal, Proposed, Request};
 use crate::rivals::{ExistingReview, ExistingReviews, has_newer};
-use crate::{Review, Reviews, sees, teams, view, with_pull_request};
+use crate::{Review, Reviews, review_event, sees, teams, view, with_pull_request};
 use formwork_access::authorise::Permit;
 use formwork_access::stacks::{PLAN, stack_request};
 use formwork_commands::apply::ApplyForma;
@@ -24,7 +24,6 @@ use formwork_deploy::shared::history::Provenance;
 use formwork_deploy::shared::history::confirmations::latest_confirmations;
 use formwork_forma_model::wire::write_value;
 use formwork_identity::Principal;
-use formwork_platform::work::Event;
 use formwork_services::error::ControlError;
 use formwork_services::records::ids;
 use formwork_services::records::writes::write_all;
@@ -403,13 +402,7 @@ impl Reviews {
         record: &ReviewRecord,
         required: &Requirements,
     ) -> Result<Vec<ObjectWrite>, ControlError> {
-        let event = Event {
-            project: &record.project,
-            name: "stacks.review.submitted",
-            resource_type: "review",
-            resource_id: &record.id,
-            data: &Json::Null,
-        };
+        let event = review_event(record, "stacks.review.submitted");
         let audience = self.services.notifier.audience(event, record.created_at).await?;
         Ok(audience.writes(|principal| {
             let Review { command, stacks, changes, submitter, .. } =
