@@ -193,10 +193,8 @@ impl Reviews {
             }
             Proposal::Destroy(request) => {
                 let planned = self.formae.destroy_once(principal, &request, Intent::Review).await?.planned;
-                (
-                    planned,
-                    Request::Destroy(SavedDestroy::from_request(request, self.pipeline.versions.saved())),
-                )
+                let saved = SavedDestroy::from_request(request, self.pipeline.versions.saved());
+                (planned, Request::Destroy(saved))
             }
             Proposal::Move(request) => {
                 let planned = self.formae.move_for(principal, &request, Intent::Review).await?.planned;
@@ -205,13 +203,8 @@ impl Reviews {
             }
             Proposal::Forget(request) => {
                 let planned = self.formae.forget_for(principal, &request, Intent::Review).await?.planned;
-                (
-                    planned,
-                    Request::Forget {
-                        resources: request.resources,
-                        origin: Origin::from_options(&request.options),
-                    },
-                )
+                let origin = Origin::from_options(&request.options);
+                (planned, Request::Forget { resources: request.resources, origin })
             }
             Proposal::RollBack(request) => {
                 let planned = self.formae.roll_back_once(principal, &request, Intent::Review).await?.planned;
@@ -220,23 +213,14 @@ impl Reviews {
             Proposal::Rotate(request) => {
                 let planned = self.formae.rotate_once(principal, &request, Intent::Review).await?.planned;
                 let Rotate { generator, is_scheduled, options, .. } = request;
-                (
-                    planned,
-                    Request::Rotate {
-                        generator,
-                        is_scheduled,
-                        force: options.force,
-                        origin: Origin::from_options(&options),
-                    },
-                )
+                let origin = Origin::from_options(&options);
+                (planned, Request::Rotate { generator, is_scheduled, force: options.force, origin })
             }
             Proposal::Deploy { plan, name } => return self.propose_deploy(principal, plan, name).await,
             Proposal::DeleteFormation { id, options } => {
                 let shown = self.formations.show_deletion(principal, &id, &options, Intent::Review).await?;
-                let request = Request::DeleteFormation(SavedDeletion {
-                    id: id.clone(),
-                    origin: Origin::from_options(&options),
-                });
+                let origin = Origin::from_options(&options);
+                let request = Request::DeleteFormation(SavedDeletion { id: id.clone(), origin });
                 return Ok(Proposed {
                     planned: shown.into(),
                     request,
@@ -245,13 +229,8 @@ impl Reviews {
                 });
             }
             Proposal::Lift { project_id, stack, remaining } => {
-                self.propose_lift(
-                    principal,
-                    &authorise::project_of(principal, project_id.as_ref())?,
-                    stack,
-                    remaining,
-                )
-                .await?
+                let project = authorise::project_of(principal, project_id.as_ref())?;
+                self.propose_lift(principal, &project, stack, remaining).await?
             }
         };
         Ok(Proposed { planned, request, formation: None, preamble: Json::Null })
@@ -320,12 +299,8 @@ impl Reviews {
         let project = &record.project;
         let hash = options.equivalent_plan.unwrap_or(record.doc.plan_hash);
         let project_id = Some(project.clone());
-        let stored = self
-            .services
-            .reader
-            .object(&ReviewRecord::request_id(&record.id))
-            .await?
-            .ok_or_else(unreadable)?;
+        let request_id = ReviewRecord::request_id(&record.id);
+        let stored = self.services.reader.object(&request_id).await?.ok_or_else(unreadable)?;
         let objects =
             ObjectFingerprints::deserialize(&stored.doc["object_marks"]).map_err(|_| unreadable())?;
         let assumed = Assumptions { objects, ..Assumptions::default() }.into();
@@ -347,22 +322,13 @@ impl Reviews {
                     .await?;
             }
             Request::Move { source, destination, origin } => {
-                let request = MoveResource {
-                    project_id,
-                    source,
-                    destination,
-                    simulate: false,
-                    options: origin.restored(options),
-                };
+                let options = origin.restored(options);
+                let request = MoveResource { project_id, source, destination, simulate: false, options };
                 self.formae.move_resource(principal, &request).await?;
             }
             Request::Forget { resources, origin } => {
-                let request = ForgetResources {
-                    project_id,
-                    resources,
-                    simulate: false,
-                    options: origin.restored(options),
-                };
+                let options = origin.restored(options);
+                let request = ForgetResources { project_id, resources, simulate: false, options };
                 self.formae.forget_resources(principal, &request).await?;
             }
             Request::RollBack(saved) => {
@@ -370,12 +336,8 @@ impl Reviews {
             }
             Request::Rotate { generator, is_scheduled, force, origin } => {
                 let options = RequestOptions { force, ..origin.restored(options) };
-                self.formae
-                    .rotate(
-                        principal,
-                        &Rotate { project_id, generator, is_scheduled, simulate: false, options },
-                    )
-                    .await?;
+                let request = Rotate { project_id, generator, is_scheduled, simulate: false, options };
+                self.formae.rotate(principal, &request).await?;
             }
             Request::SavedPlan { name, inputs } => {
                 // Pruning and newer plans can delete it.
