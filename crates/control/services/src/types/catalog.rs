@@ -171,10 +171,8 @@ impl TypeCatalog {
     /// Whether no plugin has a type in a target's namespace.
     pub fn lacks_plugin_for(&self, target: &Row) -> bool {
         let Some(namespace) = target.as_target().namespace() else { return false };
-        let is_in_namespace = |name: &TypeName| {
-            name.as_str().split("::").next().is_some_and(|prefix| prefix.eq_ignore_ascii_case(namespace))
-        };
-        self.served_in(namespace).is_none() && !self.names().iter().any(is_in_namespace)
+        self.served_in(namespace).is_none()
+            && !self.names().iter().any(|name| is_in_namespace(name, namespace))
     }
 
     /// The types that discovery lists on a target unless it is asked for others.
@@ -203,10 +201,7 @@ impl TypeCatalog {
             return types;
         }
         // The rules of a large type are built on first use, so filter by name first.
-        let is_in_namespace = |name: &TypeName| {
-            name.as_str().split("::").next().is_some_and(|prefix| prefix.eq_ignore_ascii_case(namespace))
-        };
-        for name in self.names().into_iter().filter(is_in_namespace) {
+        for name in self.names().into_iter().filter(|name| is_in_namespace(name, namespace)) {
             let Some(rules) = self.get(&name) else { continue };
             if !rules.target_namespace().is_some_and(|own| own.eq_ignore_ascii_case(namespace)) {
                 continue;
@@ -307,4 +302,8 @@ impl ResourceTypes {
     pub fn catalog(&self) -> Arc<dyn Catalog> {
         self.services.catalog.clone()
     }
+}
+
+fn is_in_namespace(name: &TypeName, namespace: &str) -> bool {
+    name.as_str().split("::").next().is_some_and(|prefix| prefix.eq_ignore_ascii_case(namespace))
 }
