@@ -104,23 +104,19 @@ pub(crate) fn table() -> Vec<Endpoint> {
     ];
     let mut all = Vec::new();
     for (tag, endpoints) in groups {
-        // A route may have a tag of its own, as those of the platform's types all do.
-        all.extend(
-            endpoints
-                .into_iter()
-                .map(|endpoint| if endpoint.tag.is_empty() { endpoint.tag(tag) } else { endpoint }),
-        );
-    }
-    // The parameters that all routes which plan or start operations share are added here, once.
-    for endpoint in all
-        .iter_mut()
-        .filter(|endpoint| formwork_api::accepts_project_rules(endpoint.method.as_str(), &endpoint.path))
-    {
-        endpoint.query.extend([crate::project_rules::PARAMETER, crate::parallelism::PARAMETER]);
-    }
-    for endpoint in &mut all {
-        if formwork_api::accepts_emergency(endpoint.method.as_str(), &endpoint.path) {
-            endpoint.query.push(EMERGENCY);
+        for mut endpoint in endpoints {
+            // A route may have a tag of its own, as those of the platform's types all do.
+            if endpoint.tag.is_empty() {
+                endpoint.tag = tag;
+            }
+            // The parameters that all routes which plan or start operations share are added here, once.
+            if formwork_api::accepts_project_rules(endpoint.method.as_str(), &endpoint.path) {
+                endpoint.query.extend([crate::project_rules::PARAMETER, crate::parallelism::PARAMETER]);
+            }
+            if formwork_api::accepts_emergency(endpoint.method.as_str(), &endpoint.path) {
+                endpoint.query.push(EMERGENCY);
+            }
+            all.push(endpoint);
         }
     }
     all
