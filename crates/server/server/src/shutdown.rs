@@ -4,13 +4,13 @@ use std::sync::Arc;
 use tokio::sync::watch;
 
 /// Tells all who hold a copy that the server stops.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Shutdown(Arc<watch::Sender<bool>>);
 
 impl Shutdown {
     /// A signal that has not been given.
     pub fn new() -> Self {
-        Self(Arc::new(watch::Sender::new(false)))
+        Self::default()
     }
 
     /// Gives the signal. Once given, it stays.
@@ -27,11 +27,5 @@ impl Shutdown {
     pub async fn triggered(&self) {
         // The sender lives in `self`, so the channel cannot close.
         let _ = self.0.subscribe().wait_for(|given| *given).await;
-    }
-}
-
-impl Default for Shutdown {
-    fn default() -> Self {
-        Self::new()
     }
 }
