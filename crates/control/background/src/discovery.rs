@@ -10,6 +10,7 @@ use formwork_access::projects::project_ids;
 use formwork_access::stacks::stack_request;
 use formwork_access::{Authoriser, authorise};
 use formwork_commands::records::reaped::ReapedTargets;
+use formwork_commands::records::selection::targets_of_others;
 use formwork_commands::records::unmanaged::{UnmanagedDoc, records};
 use formwork_commands::records::unmanaged_content::withhold_content;
 use formwork_core_model::provider_work::DISCOVERY_ACTOR;
@@ -147,14 +148,7 @@ impl Discovery {
             // The targets that the caller may not use are treated as if they did not exist.
             let mut closed = caller.closed_targets(Purpose::Apply).await?;
             if target.is_none() {
-                closed.extend(
-                    formwork_commands::records::selection::targets_of_others(
-                        &*self.services.reader,
-                        principal,
-                        &project,
-                    )
-                    .await?,
-                );
+                closed.extend(targets_of_others(&*self.services.reader, principal, &project).await?);
             }
             let mut rows = self.services.reader.rows(&target_stack(&project)).await?;
             rows.retain(|row| !closed.contains(row.label.as_str()));

@@ -6,6 +6,7 @@ use formwork_access::stacks::{PLAN, stack_request};
 use formwork_api::{FormaPolicy, FormaStack};
 use formwork_background::health::TargetHealth;
 use formwork_commands::records::reaped::reaped_targets;
+use formwork_commands::records::selection::targets_of_others;
 use formwork_commands::records::stacks::policies::{label_of, named_policies};
 use formwork_commands::records::stacks::{StackRecord, counted_rows, visible_stacks};
 use formwork_commands::records::unmanaged::{UnmanagedDoc, found_docs, found_id};
@@ -273,14 +274,7 @@ impl Inventory {
         project: &ProjectId,
     ) -> Result<BTreeSet<String>, ControlError> {
         let mut unlisted = self.pipeline.authoriser.unlisted_targets(principal, project).await?;
-        unlisted.extend(
-            formwork_commands::records::selection::targets_of_others(
-                &*self.services.reader,
-                principal,
-                project,
-            )
-            .await?,
-        );
+        unlisted.extend(targets_of_others(&*self.services.reader, principal, project).await?);
         Ok(unlisted)
     }
 

@@ -15,6 +15,7 @@ use formwork_access::{Authoriser, authorise};
 use formwork_commands::planning::api_versions::of_row;
 use formwork_commands::records::from_rows::{Rows, by_id, lifecycle_of, properties_of};
 use formwork_commands::records::reaped::{ReapedTargets, reaped_targets};
+use formwork_commands::records::selection::targets_of_others;
 use formwork_commands::records::stacks::outputs::declarable_outputs;
 use formwork_commands::records::stacks::policies::named_policies;
 use formwork_commands::records::stacks::visible_stacks;
@@ -170,12 +171,7 @@ impl Extractor {
             let mut found = Vec::new();
             if sees_all {
                 closed = self.pipeline.authoriser.unlisted_targets(principal, &project).await?;
-                let mut skipped = formwork_commands::records::selection::targets_of_others(
-                    &*self.services.reader,
-                    principal,
-                    &project,
-                )
-                .await?;
+                let mut skipped = targets_of_others(&*self.services.reader, principal, &project).await?;
                 skipped.extend(closed.iter().cloned());
                 found = found_docs(&self.services, &project).await?;
                 found.retain(|doc| !skipped.contains(doc.target.as_str()));
