@@ -3,7 +3,7 @@
 //! Only one task can attend each apply.
 
 use formwork_core_model::{OperationId, OwnerId};
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -27,25 +27,21 @@ impl PendingRestores {
 
     /// Claims an apply; `None` if another task has.
     pub fn claim(self: &Arc<Self>, apply: &OperationId) -> Option<Attending> {
-        let is_new = self.applies().insert(apply.clone());
+        let is_new = self.applies.lock().insert(apply.clone());
         is_new.then(|| Attending { pending_restores: Arc::clone(self), apply: apply.clone() })
     }
 
     pub fn has(&self, apply: &OperationId) -> bool {
-        self.applies().contains(apply)
+        self.applies.lock().contains(apply)
     }
 
     pub fn is_empty(&self) -> bool {
-        self.applies().is_empty()
-    }
-
-    fn applies(&self) -> MutexGuard<'_, BTreeSet<OperationId>> {
-        self.applies.lock()
+        self.applies.lock().is_empty()
     }
 }
 
 impl Drop for Attending {
     fn drop(&mut self) {
-        self.pending_restores.applies().remove(&self.apply);
+        self.pending_restores.applies.lock().remove(&self.apply);
     }
 }
