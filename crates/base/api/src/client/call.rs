@@ -247,22 +247,17 @@ impl Call<'_> {
         }
     }
 
-    /// Adds the client's limit on concurrent plugin calls to the query. The routes that run rules are those that accept
-    /// it.
-    fn add_parallelism(&mut self) {
-        let Some(calls) = self.client.parallelism else { return };
-        if crate::accepts_project_rules(Method::from(self.method).as_str(), &self.path) {
-            self.query.push(if self.query.is_empty() { '?' } else { '&' });
-            self.query.extend([crate::PARALLELISM, "=", calls.to_string().as_str()]);
-        }
-    }
-
     /// Adds two query parameters: the reason for skipping approvals, if the route accepts one, and the default project,
     /// if the request has a credential.
-    fn add_emergency_and_project(&mut self) {
+    fn add_settings(&mut self) {
         let client = &self.client;
+        let method = Method::from(self.method);
+        let parallelism = client.parallelism.map(|calls| calls.to_string());
         let mut pairs = Vec::new();
-        if crate::accepts_emergency(Method::from(self.method).as_str(), &self.path) {
+        if crate::accepts_project_rules(method.as_str(), &self.path) {
+            pairs.extend(parallelism.as_deref().map(|calls| (crate::PARALLELISM, calls)));
+        }
+        if crate::accepts_emergency(method.as_str(), &self.path) {
             pairs.extend(client.emergency.as_deref().map(|reason| (crate::EMERGENCY, reason)));
         }
         if self.path != "/health" && (client.bearer.is_some() || client.renewing.is_some()) {
@@ -281,8 +276,7 @@ impl Call<'_> {
         ephemeral: Option<&Secret<String>>,
     ) -> Result<Request<Full<Bytes>>, hyper::http::Error> {
         self.add_project_rules();
-        self.add_parallelism();
-        self.add_emergency_and_project();
+        self.add_settings();
         let base = if self.path == "/health" { "" } else { BASE };
         let uri = format!("{}{base}{}{}", self.client.prefix, self.path, self.query);
         let mut request = Request::builder()
