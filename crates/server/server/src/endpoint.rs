@@ -6,6 +6,7 @@ use crate::routing::MethodHandler;
 use crate::schema;
 use axum::http::Method;
 use axum::routing::MethodRouter;
+use formwork_api::FormaAnswer;
 use formwork_core_model::Json;
 use serde_json::Map;
 use utoipa::ToSchema;
@@ -234,6 +235,14 @@ impl Endpoint {
     pub(crate) fn patient(mut self) -> Self {
         self.pace = Pace::Patient;
         self
+    }
+
+    /// The route plans a command, and may start it.
+    pub(crate) fn starts_command(self) -> Self {
+        self.returns::<FormaAnswer>(200)
+            .returns::<FormaAnswer>(202)
+            .refuses(&[400, 401, 403, 404, 409])
+            .patient()
     }
 
     /// The path that clients ask for.

@@ -109,10 +109,8 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             .query([REFRESH, AS_SAVED, ON_FAILURE, TERRAFORM_PLAN, PLANNED_OUTPUTS])
             .takes::<wire::FormaCommand>()
             .form(command_form::schema())
-            .returns::<wire::FormaAnswer>(200)
-            .returns::<wire::FormaAnswer>(202)
-            .refuses(&[400, 401, 403, 404, 409, 413])
-            .patient(),
+            .starts_command()
+            .refuses(&[413]),
         Endpoint::new(
             "/admin/discover",
             "discoverResources",

@@ -51,18 +51,14 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         .permission("stacks:ApplyStack")
         .query([UNKNOWN_OUTCOMES, SOURCE_ENVIRONMENT, SOURCE_PROJECT, TAKE_OVER])
         .takes::<wire::Rollback>()
-        .returns::<wire::FormaAnswer>(200)
-        .returns::<wire::FormaAnswer>(202)
-        .refuses(&[400, 401, 403, 404, 409, 413])
-        .patient(),
+        .starts_command()
+        .refuses(&[413]),
         Endpoint::new("/rotate", "rotateSecret", "Rotate a generated secret", post(rotate))
             .permission("stacks:ApplyStack")
             .query([SOURCE_ENVIRONMENT, SOURCE_PROJECT, TAKE_OVER])
             .takes::<wire::Rotation>()
-            .returns::<wire::FormaAnswer>(200)
-            .returns::<wire::FormaAnswer>(202)
-            .refuses(&[400, 401, 403, 404, 409, 413])
-            .patient(),
+            .starts_command()
+            .refuses(&[413]),
     ]
 }
 

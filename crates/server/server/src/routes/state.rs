@@ -48,10 +48,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         .permission("stacks:DestroyStack")
         .query([SOURCE_ENVIRONMENT, SOURCE_PROJECT, TAKE_OVER])
         .takes::<wire::StateCommand>()
-        .returns::<wire::FormaAnswer>(200)
-        .returns::<wire::FormaAnswer>(202)
-        .refuses(&[400, 401, 403, 404, 409])
-        .patient(),
+        .starts_command(),
         Endpoint::new(
             "/state/move",
             "moveInState",
@@ -61,10 +58,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         .permission("stacks:ApplyStack")
         .query([SOURCE_ENVIRONMENT, SOURCE_PROJECT, TAKE_OVER])
         .takes::<wire::StateMove>()
-        .returns::<wire::FormaAnswer>(200)
-        .returns::<wire::FormaAnswer>(202)
-        .refuses(&[400, 401, 403, 404, 409])
-        .patient(),
+        .starts_command(),
         Endpoint::new("/outputs", "listStackOutputs", "List the outputs of stacks", get(outputs))
             .permission("stacks:ListStacks")
             .query([PROJECT])
