@@ -204,10 +204,7 @@ fn body_schema(action: &RestAction) -> Option<(Json, bool)> {
 
 /// An endpoint of a platform type, whose id, summary and permission follow from its operation.
 fn endpoint(route: &'static RestRoute, path: &str, operation: &str, handler: MethodHandler) -> Endpoint {
-    let mut id = operation.to_owned();
-    id[..1].make_ascii_lowercase();
-    Endpoint::new(path, id, words(operation), handler)
-        .tag(route.module)
+    Endpoint::for_action(route.module, operation, path, &words(operation), handler)
         .permission(route.permission(operation))
         .refuses(&[401, 403])
 }
