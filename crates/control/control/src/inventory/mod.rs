@@ -52,9 +52,7 @@ impl Inventory {
             pipeline: pipeline.clone(),
         }
     }
-}
 
-impl Inventory {
     /// The resources of a formation; or the one at an address, with its properties if the caller may plan the
     /// formation.
     ///
