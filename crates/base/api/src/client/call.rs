@@ -247,13 +247,14 @@ impl Call<'_> {
         }
     }
 
-    /// Adds two query parameters: the reason for skipping approvals, if the route accepts one, and the default project,
-    /// if the request has a credential.
+    /// Adds the limit on concurrent plugin calls and the reason for skipping approvals to the query, if the route accepts
+    /// them, and the default project, if the request has a credential.
     fn add_settings(&mut self) {
         let client = &self.client;
         let method = Method::from(self.method);
         let parallelism = client.parallelism.map(|calls| calls.to_string());
         let mut pairs = Vec::new();
+        // The routes that run rules are those that accept the limit.
         if crate::accepts_project_rules(method.as_str(), &self.path) {
             pairs.extend(parallelism.as_deref().map(|calls| (crate::PARALLELISM, calls)));
         }
