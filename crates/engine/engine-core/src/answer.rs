@@ -70,8 +70,7 @@ pub(crate) fn name_existing(progress: &Progress, key: TrackKey, mut answer: Answ
 
 /// Whether a replacement failed with `ALREADY_EXISTS`, and the plan has a fallback step for that.
 pub(crate) fn has_collision_fallback(progress: &Progress, key: TrackKey, answer: &Answer) -> bool {
-    let in_doubt = progress.facts.track(key).is_some_and(|track| track.in_doubt)
-        && !names_replaced_object(progress, key, answer);
+    let in_doubt = progress.is_in_doubt(key) && !names_replaced_object(progress, key, answer);
     let is_fallback = |step: &Step| step.when == Condition::Collided(key.step);
     code_of(answer) == Some(Code::AlreadyExists)
         && !in_doubt

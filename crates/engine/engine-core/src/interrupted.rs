@@ -35,7 +35,6 @@ pub(crate) fn can_review(progress: &Progress, key: TrackKey) -> bool {
 /// The read that shows whether a step's update took place. The sent properties are passed as the prior state, so that
 /// the provider formats the values as it would have in the update's response.
 pub(crate) fn read_of_updated(progress: &Progress, now: Timestamp, key: TrackKey) -> Option<ReadCall> {
-    let timeout = progress.called_capabilities(key).map_or(0, |capabilities| capabilities.timeout_millis);
     let intent = progress.intent(key)?;
     Some(ReadCall {
         step: key.step,
@@ -43,7 +42,7 @@ pub(crate) fn read_of_updated(progress: &Progress, now: Timestamp, key: TrackKey
         target: intent.target.clone(),
         native_id: intent.native_id.clone()?,
         prior: Some(intent.sent.clone()),
-        deadline: now.plus(timeout),
+        deadline: now.plus(progress.timeout_millis(key)),
     })
 }
 

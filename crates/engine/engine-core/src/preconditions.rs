@@ -118,14 +118,7 @@ impl Preconditions<'_> {
     /// Fails the delete before a replacement if the new object's inputs cannot be resolved. That is known only if the
     /// steps that give them their values have ended.
     fn check_replacement(&self, step: &Step) -> Result<(), Failure> {
-        if step.action != (Action::Delete { replacing: true }) {
-            return Ok(());
-        }
-        let mut later = self.progress.plan.steps.iter().skip(step.id.index());
-        let Some(replacement) = later.find(|other| other.action == Action::Replace && other.row == step.row)
-        else {
-            return Ok(());
-        };
+        let Some(replacement) = self.progress.replacement_after(step) else { return Ok(()) };
         let is_settled = |on: &StepId| {
             *on == step.id || self.progress.ending(*on).is_some_and(|ending| ending.how.is_success())
         };
@@ -170,9 +163,7 @@ impl Preconditions<'_> {
         if listed.iter().any(|(on, _)| self.has_run_replacement(*on)) {
             return false;
         }
-        let mut later = self.progress.plan.steps.iter().skip(step.id.index());
-        let replacement = later.find(|other| other.row == step.row && other.action == Action::Replace);
-        replacement.is_some_and(|replacement| {
+        self.progress.replacement_after(step).is_some_and(|replacement| {
             self.values.prepare(replacement).is_ok_and(|prepared| self.values.is_idle(replacement, &prepared))
         })
     }

@@ -264,6 +264,30 @@ impl Progress {
         self.ending(step).is_some_and(|ending| ending.how == how)
     }
 
+    /// How long a call of the track may take.
+    pub(crate) fn timeout_millis(&self, key: TrackKey) -> u64 {
+        self.called_capabilities(key).map_or(0, |capabilities| capabilities.timeout_millis)
+    }
+
+    /// Whether an earlier call of the track may have taken effect.
+    pub(crate) fn is_in_doubt(&self, key: TrackKey) -> bool {
+        self.facts.track(key).is_some_and(|track| track.in_doubt)
+    }
+
+    /// The current object of a row.
+    pub(crate) fn current(&self, row: &RowRef) -> Option<&Object> {
+        self.row_for(row)?.current.as_ref()
+    }
+
+    /// The replacement that `step` makes room for, if it is the delete that comes first.
+    pub(crate) fn replacement_after(&self, step: &Step) -> Option<&Step> {
+        if step.action != (Action::Delete { replacing: true }) {
+            return None;
+        }
+        let mut later = self.plan.steps.iter().skip(step.id.index());
+        later.find(|other| other.action == Action::Replace && other.row == step.row)
+    }
+
     /// How long the effect of a call may take to become visible, in milliseconds.
     pub(crate) fn settle_millis(&self, key: TrackKey) -> u64 {
         self.called_capabilities(key).map_or(0, |capabilities| capabilities.settle_millis)

@@ -35,14 +35,9 @@ pub(crate) fn loses_new_content(
     step: &Step,
     seen: &Stored,
 ) -> bool {
-    let object = progress.row_for(&step.row).and_then(|row| row.current.as_ref());
+    let object = progress.current(&step.row);
     // The delete of a replacement has neither the plan's read nor the declaration.
-    let step = if step.action == (Action::Delete { replacing: true }) {
-        let replaces = |other: &&Step| other.row == step.row && other.action == Action::Replace;
-        progress.plan.steps.iter().skip(step.id.index()).find(replaces).unwrap_or(step)
-    } else {
-        step
-    };
+    let step = progress.replacement_after(step).unwrap_or(step);
     let Some((object, planned)) = object.zip(step.before.as_ref()) else { return false };
     if *planned == object.sent {
         return false;
@@ -60,7 +55,7 @@ pub(crate) fn loses_new_content(
 /// replacement gives up, and its old object is then gone without any drift.
 pub(crate) fn has_overwritten_beside(progress: &Progress, step: &Step) -> bool {
     let has_overwritten = |other: &Step| {
-        let object = progress.row_for(&other.row).and_then(|row| row.current.as_ref());
+        let object = progress.current(&other.row);
         progress.has_ended_as(other.id, OutcomeKind::Present)
             && object.and_then(|object| object.echo.at(&Path::of([EXISTED])))
                 == Some(Stored::Plain(true.into()))

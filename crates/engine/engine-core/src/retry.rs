@@ -3,7 +3,7 @@
 use crate::durable_state::TrackKey;
 use crate::progress::Progress;
 use crate::{Limits, TypeLimits, backoff, unknown_outcome};
-use formwork_core_model::{Action, Failure, IntentKind, Lookup, OpenIntent, RetryRule, Timestamp, TypeName};
+use formwork_core_model::{Failure, IntentKind, Lookup, OpenIntent, RetryRule, Timestamp, TypeName};
 use std::collections::BTreeMap;
 
 /// A read-only view that compares a step's attempts with their limits.
@@ -51,7 +51,7 @@ impl RetryRules<'_> {
     pub(crate) fn may_repeat(&self, key: TrackKey, intent: &OpenIntent) -> bool {
         // With receipts, repeating a call only asks for the outcome of the first.
         let by_code = self.retries(key) || self.progress.abilities(&intent.type_name).receipts;
-        let earlier = self.progress.step(key.step).is_some_and(|step| step.action == Action::Resolve);
+        let earlier = self.progress.resolves(key);
         match intent.kind {
             // A type that is never retried automatically is called again when the user repeats the failed deploy. Its
             // idempotency token makes that safe.

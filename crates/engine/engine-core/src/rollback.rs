@@ -3,7 +3,7 @@
 //! An object must stay if a step that depends on it was not undone.
 
 use crate::barriers::{self, Barriers};
-use crate::durable_state::{OutcomeKind, Track, TrackKey};
+use crate::durable_state::{OutcomeKind, TrackKey};
 use crate::live::LiveWork;
 use crate::needed;
 use crate::needed::KeepReason;
@@ -84,7 +84,7 @@ impl Rollback {
                 continue;
             }
             // An earlier process may have left the undo in flight.
-            if progress.facts.track(TrackKey { step, undo: true }).is_some_and(Track::is_open) {
+            if progress.is_in_flight(TrackKey { step, undo: true }) {
                 self.begin_undo(progress, step);
                 continue;
             }
@@ -260,8 +260,7 @@ pub(crate) fn is_drained(progress: &Progress, schedule: &Schedule, live: &LiveWo
 /// Whether a step has made an object, has an undo in the plan, and has not been undone yet.
 fn needs_undo(progress: &Progress, step: StepId) -> bool {
     let declared = progress.step(step).is_some_and(|step| step.undo != Undo::Nothing);
-    let undone = progress.facts.track(TrackKey { step, undo: true }).is_some_and(Track::is_settled);
-    declared && !undone && progress.made_by(step).is_some()
+    declared && progress.undo_ending(step).is_none() && progress.made_by(step).is_some()
 }
 
 /// Whether the step's object survives the rollback and may refer to others. An updated object keeps its new state,

@@ -30,7 +30,6 @@ pub(crate) fn lookup_call(
     key: TrackKey,
     intent: &OpenIntent,
 ) -> LookupCall {
-    let timeout = progress.called_capabilities(key).map_or(0, |capabilities| capabilities.timeout_millis);
     // A create on a row with an object is planned, and guarded, only if that object is gone.
     let creates = progress.step(key.step).is_some_and(|step| step.action == Action::Create);
     let current = if creates { progress.row_of(key.step).and_then(|row| row.current.as_ref()) } else { None };
@@ -51,7 +50,7 @@ pub(crate) fn lookup_call(
         sent: intent.sent.clone(),
         schema: progress.pinned(&intent.type_name).map(|pinned| Arc::clone(&pinned.schema)),
         gone: current.map(|object| object.native_id.clone()),
-        deadline: now.plus(timeout),
+        deadline: now.plus(progress.timeout_millis(key)),
     }
 }
 

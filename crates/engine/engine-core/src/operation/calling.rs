@@ -82,12 +82,8 @@ impl Operation {
     /// Reports the lines of an unfinished call's log.
     pub(super) fn on_logged(&mut self, now: Timestamp, call: CallId, notes: &[String]) {
         let key = TrackKey::from_intent(call.step, call.kind);
-        if self
-            .progress
-            .facts
-            .track(key)
-            .is_some_and(|track| track.is_open() && track.attempt == call.attempt)
-        {
+        let track = self.progress.facts.track(key);
+        if track.is_some_and(|track| track.is_open() && track.attempt == call.attempt) {
             for note in notes {
                 self.out.emit_waiting(&self.progress, now, key, None, note);
             }
@@ -140,15 +136,13 @@ impl Operation {
             return;
         }
         let Some(intent) = self.progress.intent(key) else { return };
-        let timeout =
-            self.progress.called_capabilities(key).map_or(0, |capabilities| capabilities.timeout_millis);
         let poll = PollCall {
             id: CallId { step: key.step, kind: self.progress.kind(key), attempt },
             type_name: intent.type_name.clone(),
             target: intent.target.clone(),
             request_id,
             native_id: intent.native_id.clone(),
-            deadline: now.plus(timeout),
+            deadline: now.plus(self.progress.timeout_millis(key)),
         };
         self.live.set(&self.progress, now, key, Activity::Polling);
         self.out.then.push(Act::Poll(poll));

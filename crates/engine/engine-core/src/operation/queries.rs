@@ -119,7 +119,7 @@ impl Operation {
         let Some(Activity::Reading(prepared)) = self.live.take(key) else { return };
         match answer {
             ReadAnswer::Present { properties, fingerprint } => {
-                let object = self.progress.row_for(&step.row).and_then(|row| row.current.as_ref());
+                let object = self.progress.current(&step.row);
                 let sent = object.map(|object| &object.sent);
                 let reread = Reread {
                     seen: &properties,
@@ -185,7 +185,7 @@ impl Operation {
                 self.settle(now, key, Outcome::Recorded { object: Some(Box::new(object)) });
             }
             Action::Read => {
-                let current = self.progress.row_for(&step.row).and_then(|row| row.current.clone());
+                let current = self.progress.current(&step.row).cloned();
                 let object = current.map(|mut object| {
                     object.observed = Some((seen, now));
                     Box::new(object)

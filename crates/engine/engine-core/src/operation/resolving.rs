@@ -6,8 +6,8 @@ use crate::live::Activity;
 use crate::unknown_outcome::{findable, is_create_or_update, original_cause};
 use crate::{Act, LookupResult, Timer, TimerKey, backoff, interrupted, unknown_outcome};
 use formwork_core_model::{
-    Action, Attempt, Certainty, Entry, ErrorCode, Failure, IntentKind, NativeId, OpenIntent, Outcome,
-    RetryRule, Step, StepId, Stored, Timestamp,
+    Attempt, Certainty, Entry, ErrorCode, Failure, IntentKind, NativeId, OpenIntent, Outcome, Step, StepId,
+    Stored, Timestamp,
 };
 
 impl Operation {
@@ -142,9 +142,8 @@ impl Operation {
     /// Handles a lookup that found nothing. The call had no effect, so it may be retried.
     fn found_nothing(&mut self, now: Timestamp, key: TrackKey) {
         let failure = self.progress.last_failure(key);
-        let by_code =
-            self.progress.called_capabilities(key).is_some_and(|found| found.retry == RetryRule::ByCode);
-        if self.progress.step(key.step).is_some_and(|step| step.action == Action::Resolve) {
+        let by_code = self.retry_rules().retries(key);
+        if self.progress.resolves(key) {
             self.settle(now, key, Outcome::NoOp);
         } else if by_code && self.retry_rules().may_try_again(key) && !self.is_stopped(key) {
             self.back_off(now, key, failure);
@@ -186,7 +185,7 @@ impl Operation {
             self.end_in_doubt(now, key, failure);
         } else {
             // A later read will show the object's state. Until then it must not count as unchanged.
-            let current = self.progress.row_for(&step.row).and_then(|row| row.current.clone());
+            let current = self.progress.current(&step.row).cloned();
             let object = current.map(|mut object| {
                 object.certainty = match object.certainty {
                     Certainty::Tainted => Certainty::Tainted,
@@ -200,7 +199,7 @@ impl Operation {
 
     /// Applies the user's decision: adopts the given object, or records that there is none.
     fn settle_as_decided(&mut self, now: Timestamp, key: TrackKey, adopt: Option<(NativeId, Stored)>) {
-        let resolves = self.progress.step(key.step).is_some_and(|step| step.action == Action::Resolve);
+        let resolves = self.progress.resolves(key);
         match adopt {
             Some((native_id, properties)) => self.settle_adopted(now, key, native_id, properties),
             None if resolves => self.settle(now, key, Outcome::NoOp),

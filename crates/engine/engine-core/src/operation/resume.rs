@@ -1,7 +1,7 @@
 //! Rebuilds an operation from its journal, and continues it where an earlier process left it.
 
 use super::Operation;
-use crate::durable_state::{CancelMode, Phase, Track, TrackKey};
+use crate::durable_state::{CancelMode, Phase, TrackKey};
 use crate::live::Activity;
 use crate::wind_down::WindDown;
 use crate::{Act, Batch, OperationSpec, PendingUndo, ReplayError, Timer, TimerKey, needed};
@@ -115,11 +115,7 @@ impl Operation {
         let mut pending = Vec::new();
         for step in self.progress.plan.steps.iter().filter(|step| step.undo == Undo::DeleteCreated) {
             let is_stopped = is_canceled || self.is_stopped(TrackKey::forward(step.id));
-            let is_undone = self
-                .progress
-                .facts
-                .track(TrackKey { step: step.id, undo: true })
-                .is_some_and(Track::is_settled);
+            let is_undone = self.progress.undo_ending(step.id).is_some();
             let native_id = self.progress.made_by(step.id);
             let may_exist = native_id.is_some() || self.progress.is_in_flight(TrackKey::forward(step.id));
             if self.progress.layout.rolls_back(step.id)
@@ -144,7 +140,7 @@ impl Operation {
         for at in 0..self.progress.plan.steps.len() {
             let step = self.progress.plan.steps[at].id;
             for key in [TrackKey::forward(step), TrackKey { step, undo: true }] {
-                if self.progress.facts.track(key).is_some_and(Track::is_open) {
+                if self.progress.is_in_flight(key) {
                     self.resume_track(now, key);
                 }
             }

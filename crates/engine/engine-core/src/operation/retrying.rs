@@ -27,7 +27,7 @@ impl Operation {
         failure: Failure,
     ) {
         let resolves = self.progress.resolves(key);
-        let in_doubt = resolves || self.progress.facts.track(key).is_some_and(|track| track.in_doubt);
+        let in_doubt = resolves || self.progress.is_in_doubt(key);
         let creates = self.progress.kind(key) == IntentKind::Create;
         let certain =
             certain && creates && self.progress.intent(key).is_some_and(|own| own.lookup == Lookup::Token);
@@ -54,8 +54,7 @@ impl Operation {
         if self.progress.kind(key) != IntentKind::Create {
             return self.repeat_change(now, key, failure);
         }
-        let in_doubt =
-            self.progress.resolves(key) || self.progress.facts.track(key).is_some_and(|track| track.in_doubt);
+        let in_doubt = self.progress.resolves(key) || self.progress.is_in_doubt(key);
         // A create reports that it had no effect. If its object can be looked up, that is verified before a retry.
         if in_doubt || !self.progress.intent(key).is_some_and(findable) {
             return self.not_made(now, key, self.retry_rules().retries(key), false, failure);

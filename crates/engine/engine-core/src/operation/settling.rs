@@ -162,7 +162,7 @@ impl Operation {
     /// Ends a step that cannot continue: as failed or, if an earlier attempt may have had an effect, as
     /// uncertain or unknown.
     pub(super) fn fail(&mut self, now: Timestamp, key: TrackKey, failure: Failure) {
-        if self.progress.facts.track(key).is_some_and(|track| track.in_doubt) {
+        if self.progress.is_in_doubt(key) {
             self.end_in_doubt(now, key, failure);
         } else {
             self.settle(now, key, Outcome::Failed { failure });

@@ -104,7 +104,7 @@ impl Operation {
             Err(failure) => return self.settle(now, key, Outcome::Failed { failure }),
         };
         let object = adopted(step, native_id, prepared.sent.clone());
-        if self.progress.capabilities(step).is_some_and(|capabilities| capabilities.read) {
+        if self.progress.is_readable(step) {
             self.live.set(&self.progress, now, key, Activity::Reading(Box::new(prepared)));
             self.out.then.push(Act::Read(reading::read_call(&self.progress, now, step, &object)));
         } else {
@@ -115,12 +115,12 @@ impl Operation {
     /// Starts the read that refreshes a row's object. For a type that cannot be read, the step does nothing.
     fn read(&mut self, now: Timestamp, step: &Step) {
         let key = TrackKey::forward(step.id);
-        let Some(object) = self.progress.row_for(&step.row).and_then(|row| row.current.clone()) else {
+        let Some(object) = self.progress.current(&step.row).cloned() else {
             let failure =
                 Failure::new(ErrorCode::ResourceNotFound, format!("`{}` does not exist.", step.label));
             return self.settle(now, key, Outcome::Failed { failure });
         };
-        if self.progress.capabilities(step).is_some_and(|capabilities| capabilities.read) {
+        if self.progress.is_readable(step) {
             self.live.set(&self.progress, now, key, Activity::Reading(Box::default()));
             self.out.then.push(Act::Read(reading::read_call(&self.progress, now, step, &object)));
         } else {

@@ -156,7 +156,7 @@ impl Operation {
     pub(super) fn abandon(&mut self, now: Timestamp, key: TrackKey) {
         let failure = self.progress.last_failure(key);
         let called = self.progress.facts.track(key).is_some_and(|track| track.calls > 0);
-        let in_doubt = self.progress.facts.track(key).is_some_and(|track| track.in_doubt);
+        let in_doubt = self.progress.is_in_doubt(key);
         let outcome = match self.progress.kind(key) {
             IntentKind::Update if in_doubt => Outcome::Uncertain { failure },
             IntentKind::Create | IntentKind::Update => Outcome::Failed { failure },

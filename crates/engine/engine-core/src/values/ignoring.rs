@@ -25,7 +25,7 @@ impl Values<'_> {
         let Some((ignored, pinned)) = ignored_by(step).zip(self.progress.pinned(&step.type_name)) else {
             return prepared;
         };
-        let Some(object) = self.progress.row_for(&step.row).and_then(|row| row.current.as_ref()) else {
+        let Some(object) = self.progress.current(&step.row) else {
             return prepared;
         };
         let secrets = ignored.newly_secret(&pinned.schema, &as_planned(&prepared), &object.sent, self.key);

@@ -98,7 +98,7 @@ impl Values<'_> {
         if let Outcome::Present { object, .. } | Outcome::Recorded { object: Some(object) } = outcome
             && let Some(pinned) = self.progress.pinned(&object.type_name)
         {
-            let earlier = self.progress.row_for(&step.row).and_then(|row| row.current.as_ref());
+            let earlier = self.progress.current(&step.row);
             if let Some(earlier) = earlier.filter(|earlier| earlier.certainty == Certainty::Certain) {
                 keep_unselected(step, &earlier.echo, &mut object.echo);
             }

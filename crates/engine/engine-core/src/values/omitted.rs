@@ -31,7 +31,7 @@ impl Values<'_> {
     /// seen the object adds any.
     pub(crate) fn note_unset(&self, step: &Step, object: &mut Object, was_seen: bool) {
         let Some(pinned) = self.progress.pinned(&object.type_name) else { return };
-        let before = self.progress.row_for(&step.row).and_then(|row| row.current.as_ref());
+        let before = self.progress.current(&step.row);
         let watched = before.map_or(&[][..], |before| before.unset.as_slice());
         let adds = was_seen && is_reconciled(&self.progress.plan, step);
         if !adds && watched.is_empty() {

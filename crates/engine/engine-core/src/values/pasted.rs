@@ -19,7 +19,7 @@ impl Values<'_> {
     /// Gives an object's record its earlier values at the pasted paths. A digest would make the property secret for good, so that
     /// no later update could send its live value again.
     pub(super) fn forget_pasted(&self, step: &Step, object: &mut Object) {
-        let earlier = self.progress.row_for(&step.row).and_then(|row| row.current.as_ref());
+        let earlier = self.progress.current(&step.row);
         let (sent, echo) = earlier.map(|earlier| (&earlier.sent, &earlier.echo)).unzip();
         for (record, earlier) in [(&mut object.sent, sent), (&mut object.echo, echo)] {
             for path in step.pasted() {
