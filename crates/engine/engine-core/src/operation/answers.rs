@@ -5,9 +5,7 @@ use crate::answer::{code_of, failure_of};
 use crate::classify::is_without_effect;
 use crate::durable_state::{OutcomeKind, Phase, TrackKey};
 use crate::{Answer, CallId, Class, NOT_READY, answer, unknown_outcome};
-use formwork_core_model::{
-    ErrorCode, Event, IntentKind, Lookup, OperationErrorCode as Code, Outcome, Timestamp,
-};
+use formwork_core_model::{ErrorCode, IntentKind, Lookup, OperationErrorCode as Code, Outcome, Timestamp};
 
 impl Operation {
     /// Handles an answer according to its step's phase. An earlier attempt's answer counts only if it reports
@@ -50,6 +48,7 @@ impl Operation {
         if code_of(&answer) == Some(Code::AlreadyExists) && self.release_taken_over(now, key) {
             return;
         }
+        let certain = code_of(&answer) == Some(Code::InvalidRequest);
         match answer::class(&self.progress, key, &answer) {
             Class::Done => self.succeed(now, key, answer),
             Class::Poll => self.accept(now, key, answer),
@@ -63,18 +62,12 @@ impl Operation {
                 self.settle(now, key, if self.progress.resolves(key) { Outcome::NoOp } else { failed });
             }
             Class::Transient => self.on_transient(now, key, failure_of(answer)),
-            Class::NotMade { retriable } => {
-                let certain = code_of(&answer) == Some(Code::InvalidRequest);
-                self.not_made(now, key, retriable, certain, failure_of(answer));
-            }
+            Class::NotMade { retriable } => self.not_made(now, key, retriable, certain, failure_of(answer)),
             Class::Refused if answer::is_proof_of_absence(&self.progress, key, &answer) => {
                 let failure = answer::vanished(&self.progress, key, failure_of(answer));
                 self.settle(now, key, Outcome::Failed { failure });
             }
-            Class::Refused => {
-                let certain = code_of(&answer) == Some(Code::InvalidRequest);
-                self.not_made(now, key, false, certain, failure_of(answer));
-            }
+            Class::Refused => self.not_made(now, key, false, certain, failure_of(answer)),
             // Without a token or a lookup, nothing can prove that the existing object is ours.
             Class::Ambiguous
                 if code_of(&answer) == Some(Code::AlreadyExists)
@@ -209,19 +202,11 @@ impl Operation {
     /// Ends an undo whose delete was answered with `ALREADY_EXISTS`. For a provider that plans, this says that the create
     /// took over an object, which stays. Returns `false` for any other call.
     fn release_taken_over(&mut self, now: Timestamp, key: TrackKey) -> bool {
-        if !key.undo
-            || !self
-                .progress
-                .step(key.step)
-                .is_some_and(|step| self.progress.abilities(&step.type_name).plans)
-        {
+        let step = self.progress.step(key.step);
+        if !key.undo || !step.is_some_and(|step| self.progress.abilities(&step.type_name).plans) {
             return false;
         }
-        let reported = self.out.events.len();
-        self.settle(now, key, Outcome::Forgotten);
-        if let Some(event) = self.out.events.get_mut(reported) {
-            event.note = Some(format!("{} the object existed before this operation", Event::SHARED));
-        }
+        self.settle_undeleted(now, key, Outcome::Forgotten, "the object existed before this operation");
         true
     }
 }

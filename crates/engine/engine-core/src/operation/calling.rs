@@ -23,8 +23,7 @@ impl Operation {
         let Some(step) = self.progress.step(key.step) else { return };
         let request =
             PermitRequest { step: step.id, kind: self.progress.kind(key), type_name: step.type_name.clone() };
-        self.live.set(&self.progress, now, key, Activity::Permit(Box::new(pending_call)));
-        self.out.then.push(Act::RequestPermit(request));
+        self.wait_on(now, key, Activity::Permit(Box::new(pending_call)), Act::RequestPermit(request));
     }
 
     /// Starts the call that was waiting for this permit, if it still is.
@@ -52,8 +51,7 @@ impl Operation {
             return self.inspect(now, key);
         }
         self.out.emit_started(&self.progress, now, key, &row, attempt);
-        self.live.set(&self.progress, now, key, Activity::Calling);
-        self.out.then.push(Act::Call(Box::new(call)));
+        self.wait_on(now, key, Activity::Calling, Act::Call(Box::new(call)));
     }
 
     /// Journals that the provider has accepted the call and is still working on it, and schedules the next poll.
@@ -144,8 +142,7 @@ impl Operation {
             native_id: intent.native_id.clone(),
             deadline: now.plus(self.progress.timeout_millis(key)),
         };
-        self.live.set(&self.progress, now, key, Activity::Polling);
-        self.out.then.push(Act::Poll(poll));
+        self.wait_on(now, key, Activity::Polling, Act::Poll(poll));
     }
 
     /// Journals a call as accepted under `request_id`, with a new polling deadline, and polls it at once.

@@ -321,6 +321,12 @@ impl Operation {
         self.out.entries.push(entry);
     }
 
+    /// Asks for `act`, and leaves the track in `state` until its result comes.
+    fn wait_on(&mut self, now: Timestamp, key: TrackKey, state: Activity, act: Act) {
+        self.live.set(&self.progress, now, key, state);
+        self.out.then.push(act);
+    }
+
     /// Returns the batch under construction, and starts an empty one.
     fn flush(&mut self) -> Batch {
         std::mem::take(&mut self.out).into_batch(&self.progress.rows)

@@ -12,8 +12,8 @@ use crate::{
     step_object,
 };
 use formwork_core_model::{
-    Action, ErrorCode, Event, Failure, Guard, NativeId, OperationErrorCode as Code, Outcome, Path, Plan, Row,
-    Step, StepId, Stored, Timestamp, with_value,
+    Action, ErrorCode, Failure, Guard, NativeId, OperationErrorCode as Code, Outcome, Path, Plan, Row, Step,
+    StepId, Stored, Timestamp, with_value,
 };
 use formwork_planner::Reread;
 use std::sync::Arc;
@@ -28,8 +28,7 @@ impl Operation {
         let Some(row) = step.map(|step| self.progress.row_id(&step.row)) else { return false };
         let query =
             OwnerQuery { step: key.step, kind: self.progress.kind(key), row, native_id: native_id.clone() };
-        self.live.set(&self.progress, now, key, Activity::FindingOwners(native_id.clone()));
-        self.out.then.push(Act::FindOwners(query));
+        self.wait_on(now, key, Activity::FindingOwners(native_id.clone()), Act::FindOwners(query));
         true
     }
 
@@ -87,11 +86,7 @@ impl Operation {
             Action::Cleanup { .. } => Outcome::Kept { native_id },
             _ => Outcome::Forgotten,
         };
-        let reported = self.out.events.len();
-        self.settle(now, key, outcome);
-        if let Some(event) = self.out.events.get_mut(reported) {
-            event.note = Some(format!("{} {} has the same object", Event::SHARED, other.name));
-        }
+        self.settle_undeleted(now, key, outcome, &format!("{} has the same object", other.name));
     }
 
     /// Passes the result of a read to the handler that is waiting for it: the review of an unanswered delete or update,
@@ -162,10 +157,7 @@ impl Operation {
                 let failure = drifted(step, "it was missing at the last read, but exists again");
                 self.settle(now, key, Outcome::Failed { failure });
             }
-            Action::Adopt { .. } if moved => {
-                let failure = drifted(step, "it was changed outside Formwork since the plan was made");
-                self.settle(now, key, Outcome::Failed { failure });
-            }
+            Action::Adopt { .. } if moved => self.settle(now, key, changed_outside(step)),
             Action::Adopt { native_id } => {
                 let mut object = adopted(step, native_id, seen.clone());
                 // No member of a co-owned collection is ours before it is declared.
@@ -195,10 +187,7 @@ impl Operation {
             _ if moved && self.values().is_idle(step, &prepared) => {
                 self.settle(now, key, Outcome::NoOp);
             }
-            _ if moved => {
-                let failure = drifted(step, "it was changed outside Formwork since the plan was made");
-                self.settle(now, key, Outcome::Failed { failure });
-            }
+            _ if moved => self.settle(now, key, changed_outside(step)),
             _ => {
                 prepared.observed = Some(seen);
                 self.request_call(now, plan, step, prepared);
@@ -246,8 +235,12 @@ impl Operation {
         object: Option<(NativeId, Stored)>,
     ) {
         let call = self.call_builder().ask_call(now, step, &prepared, object);
-        self.live.set(&self.progress, now, TrackKey::forward(step.id), Activity::Asking(Box::new(prepared)));
-        self.out.then.push(Act::Ask(Box::new(call)));
+        self.wait_on(
+            now,
+            TrackKey::forward(step.id),
+            Activity::Asking(Box::new(prepared)),
+            Act::Ask(Box::new(call)),
+        );
     }
 
     /// Handles the provider's answer to a question. Stores a data source's values, records an object that needs no
@@ -282,6 +275,10 @@ impl Operation {
         };
         self.settle(now, key, outcome);
     }
+}
+
+fn changed_outside(step: &Step) -> Outcome {
+    Outcome::Failed { failure: drifted(step, "it was changed outside Formwork since the plan was made") }
 }
 
 /// Whether a step is a delete whose plan recorded no fingerprint of the object.

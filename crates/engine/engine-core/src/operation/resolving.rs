@@ -61,16 +61,10 @@ impl Operation {
         let number = number.max(self.progress.intent(key).map_or(0, |intent| intent.attempt));
         let attempt = Attempt { step: key.step, kind: self.progress.kind(key), number };
         self.record(now, Entry::Ambiguous { attempt, resolve_at, failure: failure.clone() });
-        self.live.set(&self.progress, now, key, Activity::Doubt);
-        self.out.emit_waiting(
-            &self.progress,
-            now,
-            key,
-            Some(failure),
-            "the outcome of the call is not known yet",
-        );
+        let note = "the outcome of the call is not known yet";
+        self.out.emit_waiting(&self.progress, now, key, Some(failure), note);
         let timer = Timer { key: TimerKey::Resolve(key.step, attempt.kind), at: resolve_at };
-        self.out.then.push(Act::SetTimer(timer));
+        self.wait_on(now, key, Activity::Doubt, Act::SetTimer(timer));
     }
 
     /// Whether to repeat the call in order to learn its outcome.
@@ -93,8 +87,7 @@ impl Operation {
         } else if interrupted::can_review(&self.progress, key) {
             self.review(now, key);
         } else if !self.review_withheld_delete(now, key) {
-            let failure = self.progress.last_failure(key);
-            self.end_in_doubt(now, key, failure);
+            self.end_in_doubt(now, key, self.progress.last_failure(key));
         }
     }
 
@@ -102,8 +95,7 @@ impl Operation {
     pub(super) fn find(&mut self, now: Timestamp, key: TrackKey, state: Activity) {
         let Some(intent) = self.progress.intent(key) else { return };
         let call = unknown_outcome::lookup_call(&self.progress, now, key, intent);
-        self.live.set(&self.progress, now, key, state);
-        self.out.then.push(Act::Find(Box::new(call)));
+        self.wait_on(now, key, state, Act::Find(Box::new(call)));
     }
 
     /// Handles the result of a lookup: records the object that was found, retries or ends a call that had no effect, or
@@ -173,10 +165,7 @@ impl Operation {
             && let Some(request_id) = &intent.request_id
         {
             self.resume_polling(now, key, &intent, request_id.clone());
-        } else if self.retry_rules().may_repeat(key, &intent)
-            && intent.kind != IntentKind::Undo
-            && is_create_or_update(&intent)
-        {
+        } else if self.retry_rules().may_repeat(key, &intent) && is_create_or_update(&intent) {
             self.live.again.insert(key);
         } else if intent.kind == IntentKind::Create && findable(&intent) {
             let settle = self.progress.settle_millis(key);
@@ -187,10 +176,9 @@ impl Operation {
             // A later read will show the object's state. Until then it must not count as unchanged.
             let current = self.progress.current(&step.row).cloned();
             let object = current.map(|mut object| {
-                object.certainty = match object.certainty {
-                    Certainty::Tainted => Certainty::Tainted,
-                    Certainty::Certain | Certainty::Uncertain => Certainty::Uncertain,
-                };
+                if object.certainty == Certainty::Certain {
+                    object.certainty = Certainty::Uncertain;
+                }
                 Box::new(object)
             });
             self.settle(now, key, Outcome::Recorded { object });

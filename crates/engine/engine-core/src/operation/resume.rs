@@ -193,7 +193,6 @@ impl Operation {
             self.abandon(now, key);
             return;
         }
-        self.live.set(&self.progress, now, key, state);
-        self.out.then.push(Act::SetTimer(Timer { key: timer, at: at.max(now) }));
+        self.wait_on(now, key, state, Act::SetTimer(Timer { key: timer, at: at.max(now) }));
     }
 }

@@ -61,9 +61,8 @@ impl Operation {
         }
         // The lookup is not journaled: after a crash during it, the create counts as unanswered.
         let settle = self.progress.settle_millis(key);
-        self.live.set(&self.progress, now, key, Activity::CheckPause(Box::new(failure)));
         let timer = Timer { key: TimerKey::Resolve(key.step, IntentKind::Create), at: now.plus(settle) };
-        self.out.then.push(Act::SetTimer(timer));
+        self.wait_on(now, key, Activity::CheckPause(Box::new(failure)), Act::SetTimer(timer));
     }
 
     /// Handles the lookup that verifies a create which reported no effect. Only finding the object overrides the
@@ -147,10 +146,9 @@ impl Operation {
         let Some(track) = self.progress.facts.track(key) else { return };
         let attempt = Attempt { step: key.step, kind: self.progress.kind(key), number: track.attempt };
         self.record(now, Entry::RetryAt { attempt, at, failure: failure.clone(), in_doubt });
-        self.live.set(&self.progress, now, key, Activity::Backoff);
         self.out.emit_waiting(&self.progress, now, key, Some(failure), why);
         let timer = Timer { key: TimerKey::Retry(key.step, attempt.kind), at };
-        self.out.then.push(Act::SetTimer(timer));
+        self.wait_on(now, key, Activity::Backoff, Act::SetTimer(timer));
     }
 
     /// Makes a call that was postponed.

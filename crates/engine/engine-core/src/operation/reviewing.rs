@@ -17,8 +17,7 @@ impl Operation {
         let Some(call) = interrupted::read_of_updated(&self.progress, now, key) else {
             return self.stay_uncertain(now, key);
         };
-        self.live.set(&self.progress, now, key, Activity::Reviewing);
-        self.out.then.push(Act::Read(call));
+        self.wait_on(now, key, Activity::Reviewing, Act::Read(call));
     }
 
     /// Handles the result of the read that [`review`](Self::review) started.
@@ -89,10 +88,7 @@ impl Operation {
         );
         self.record(now, Entry::Ambiguous { attempt, resolve_at: now, failure });
         match read {
-            Some(read) => {
-                self.live.set(&self.progress, now, key, Activity::Reviewing);
-                self.out.then.push(Act::Read(read));
-            }
+            Some(read) => self.wait_on(now, key, Activity::Reviewing, Act::Read(read)),
             None => self.resolve(now, key),
         }
     }
@@ -103,8 +99,7 @@ impl Operation {
             return false;
         }
         let Some(read) = interrupted::read_of_deleted(&self.progress, now, key) else { return false };
-        self.live.set(&self.progress, now, key, Activity::Reviewing);
-        self.out.then.push(Act::Read(read));
+        self.wait_on(now, key, Activity::Reviewing, Act::Read(read));
         true
     }
 

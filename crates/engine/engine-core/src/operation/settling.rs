@@ -38,6 +38,15 @@ impl Operation {
         }
     }
 
+    /// Settles a track that deleted nothing, and says why in its event.
+    pub(super) fn settle_undeleted(&mut self, now: Timestamp, key: TrackKey, outcome: Outcome, why: &str) {
+        let reported = self.out.events.len();
+        self.settle(now, key, outcome);
+        if let Some(event) = self.out.events.get_mut(reported) {
+            event.note = Some(format!("{} {why}", Event::SHARED));
+        }
+    }
+
     /// Lets the next step of a row begin, and those that waited for this step's turn to end.
     pub(super) fn release(&mut self, row: &RowId, step: StepId) {
         self.end_turn(step);

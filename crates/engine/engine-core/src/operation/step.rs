@@ -105,8 +105,7 @@ impl Operation {
         };
         let object = adopted(step, native_id, prepared.sent.clone());
         if self.progress.is_readable(step) {
-            self.live.set(&self.progress, now, key, Activity::Reading(Box::new(prepared)));
-            self.out.then.push(Act::Read(reading::read_call(&self.progress, now, step, &object)));
+            self.read_object(now, step, prepared, &object);
         } else {
             self.settle(now, key, Outcome::Recorded { object: Some(Box::new(object)) });
         }
@@ -121,11 +120,16 @@ impl Operation {
             return self.settle(now, key, Outcome::Failed { failure });
         };
         if self.progress.is_readable(step) {
-            self.live.set(&self.progress, now, key, Activity::Reading(Box::default()));
-            self.out.then.push(Act::Read(reading::read_call(&self.progress, now, step, &object)));
+            self.read_object(now, step, ResolvedProperties::default(), &object);
         } else {
             self.settle(now, key, Outcome::NoOp);
         }
+    }
+
+    /// Reads `object`, and keeps `prepared` until the answer comes.
+    fn read_object(&mut self, now: Timestamp, step: &Step, prepared: ResolvedProperties, object: &Object) {
+        let read = Act::Read(reading::read_call(&self.progress, now, step, object));
+        self.wait_on(now, TrackKey::forward(step.id), Activity::Reading(Box::new(prepared)), read);
     }
 
     /// Stores the values that a data source had when the plan was made, or reads it now.
@@ -153,10 +157,7 @@ impl Operation {
     pub(super) fn read_or_request_call(&mut self, now: Timestamp, plan: &Plan, step: &Step) {
         let key = TrackKey::forward(step.id);
         match self.preconditions().prepare_step(step) {
-            Ok((prepared, Some(read))) => {
-                self.live.set(&self.progress, now, key, Activity::Reading(Box::new(prepared)));
-                self.out.then.push(Act::Read(reading::read_call(&self.progress, now, step, &read)));
-            }
+            Ok((prepared, Some(read))) => self.read_object(now, step, prepared, &read),
             Ok((prepared, None)) => self.request_call(now, plan, step, prepared),
             Err(outcome) => self.settle(now, key, outcome),
         }

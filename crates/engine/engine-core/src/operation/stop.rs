@@ -200,8 +200,7 @@ impl Operation {
     /// Stops waiting for anything. The outcomes of calls in flight are recorded as unknown.
     pub(super) fn abandon_all(&mut self, now: Timestamp) {
         self.stop_all();
-        let open: Vec<_> = self.live.keys().copied().collect::<BTreeSet<_>>().into_iter().collect();
-        for key in open {
+        for key in self.live.keys().copied().collect::<BTreeSet<_>>() {
             self.abandon_open(now, key);
         }
     }
@@ -222,8 +221,7 @@ impl Operation {
         if is_backing_off {
             self.abandon(now, key);
         } else {
-            let failure = canceled();
-            self.end_in_doubt(now, key, failure);
+            self.end_in_doubt(now, key, canceled());
         }
     }
 
@@ -264,8 +262,7 @@ impl Operation {
     /// Orders the undos. If only a cancel has caused the rollback, its start is journaled first.
     fn order_undos(&mut self, now: Timestamp) {
         if self.progress.facts.canceled.is_some() && self.progress.facts.rollbacks.is_empty() {
-            let failure = canceled();
-            self.record(now, Entry::RollbackStarted { step: None, failure });
+            self.record(now, Entry::RollbackStarted { step: None, failure: canceled() });
         }
         self.undoing.start(&self.progress);
     }
