@@ -87,9 +87,7 @@ impl DeleteGuard {
         }
         if creates.pending == 0 { std::mem::take(&mut creates.waiting) } else { Vec::new() }
     }
-}
 
-impl DeleteGuard {
     /// Why a delete must not run, if a failed create of its type forbids it.
     pub(crate) fn blocked_by_create(&self, progress: &Progress, step: &Step) -> Option<Failure> {
         let &(role, kind) = self.steps.get(&step.id).filter(|(role, _)| *role != Role::Create)?;

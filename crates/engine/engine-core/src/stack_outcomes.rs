@@ -35,6 +35,5 @@ pub(crate) fn from_progress(progress: &Progress, barriers: &Barriers) -> BTreeMa
 
 /// Whether a step has succeeded.
 pub(crate) fn is_done(progress: &Progress, step: &Step) -> bool {
-    let ending = progress.facts.steps[step.id.index()].forward.ending();
-    ending.is_some_and(|ending| ending.how.is_success())
+    progress.ending(step.id).is_some_and(|ending| ending.how.is_success())
 }

@@ -13,7 +13,7 @@ pub(crate) fn of_step(progress: &Progress, step: &Step, row: &Row) -> Result<Opt
             let named = match (native_id, &step.when) {
                 (Some(native_id), _) => Some(native_id.clone()),
                 (None, Condition::Replaced(on)) => progress.facts.deposed_by(*on, &progress.plan),
-                (None, _) => row.deposed.last().map(|object| object.native_id.clone()),
+                (None, _) => None,
             };
             let named = named.or_else(|| row.deposed.last().map(|object| object.native_id.clone()));
             let found = named.and_then(|native_id| object_for_step(row, step, &native_id));

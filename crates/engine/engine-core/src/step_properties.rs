@@ -461,13 +461,9 @@ fn part<'a>(stored: &'a Stored, segments: &[Segment]) -> Option<StoredPart<'a>> 
     let mut tree = stored;
     for (depth, segment) in segments.iter().enumerate() {
         tree = match (tree, segment) {
-            (Stored::Plain(value), _) => {
+            (Stored::Plain(value) | Stored::Leaf(StoredLeaf::Resolved { sent: value, .. }), _) => {
                 let rest: Path = segments[depth..].iter().cloned().collect();
                 return rest.get(value).map(StoredPart::Json);
-            }
-            (Stored::Leaf(StoredLeaf::Resolved { sent, .. }), _) => {
-                let rest: Path = segments[depth..].iter().cloned().collect();
-                return rest.get(sent).map(StoredPart::Json);
             }
             (Stored::Object(members), Segment::Key(name)) => members.get(name)?,
             (Stored::Array(items), segment) => items.get(segment.position()?)?,
@@ -511,14 +507,10 @@ pub(crate) fn as_planned(prepared: &ResolvedProperties) -> Planned {
             StoredLeaf::Resolved { sent, .. } => Planned::Plain(sent.clone()),
             StoredLeaf::Sealed { digest, .. }
             | StoredLeaf::Digest(digest)
-            | StoredLeaf::Held { digest, .. }
-                if prepared.kept.contains(path) =>
-            {
-                Planned::Leaf(PlannedLeaf::Kept(*digest))
+            | StoredLeaf::Held { digest, .. } => {
+                let is_kept = prepared.kept.contains(path);
+                Planned::Leaf(if is_kept { PlannedLeaf::Kept(*digest) } else { PlannedLeaf::Secret(*digest) })
             }
-            StoredLeaf::Sealed { digest, .. }
-            | StoredLeaf::Digest(digest)
-            | StoredLeaf::Held { digest, .. } => Planned::Leaf(PlannedLeaf::Secret(*digest)),
         }))
     });
     let Ok(planned) = planned;

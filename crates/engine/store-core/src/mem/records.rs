@@ -160,8 +160,7 @@ impl RecordTables for MemTables<'_> {
     ) -> StoreResult<Page<AuditRecord>> {
         let all = self.state.audit.range(..).rev().map(|(_, record)| record);
         let wanted = all.filter(|record| project.is_none() || record.project.as_ref() == project);
-        let Page { items, total } = page(wanted, limit, offset);
-        Ok(Page { items: items.into_iter().map(|record| AuditRecord::clone(record)).collect(), total })
+        Ok(page(wanted, limit, offset).map(|record| AuditRecord::clone(record)))
     }
 
     /// Calls `each` with the fields of every record that the logical digest covers, in order of table and key.
