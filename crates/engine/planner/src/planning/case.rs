@@ -5,7 +5,7 @@ use super::resolve::SecretSource;
 use crate::change::{ChangeDecision, ExistingObject, baseline, until_ready};
 use formwork_core_model::{
     Certainty, Guard, Object, Ownership, ResourceDesired, Row, Schema, SecretKeeping, Stored,
-    TypeCapabilities,
+    TypeCapabilities, TypeRules,
 };
 
 /// A declared resource with everything that is needed to plan it.
@@ -15,6 +15,7 @@ pub(crate) struct DeclaredResource<'w, 'a> {
     pub(crate) node: &'w Node<'a>,
     pub(crate) schema: &'w Schema,
     pub(crate) capabilities: &'w TypeCapabilities,
+    pub(crate) rules: &'w dyn TypeRules,
     pub(crate) row: Option<&'a Row>,
     pub(crate) seen: ReadResult<'a>,
     /// Whether an earlier step adopts its object.
@@ -25,12 +26,13 @@ impl<'w, 'a> DeclaredResource<'w, 'a> {
     /// The resource with this index; `None` if its type is unknown.
     pub(crate) fn new(index: &'w RequestIndex<'a>, position: u32) -> Option<Self> {
         let node = index.node(position);
-        let entry = index.kind(node.kind);
+        let rules = index.kind(node.kind).rules.as_deref()?;
         Some(Self {
             index: position,
             node,
-            schema: entry.schema()?,
-            capabilities: entry.capabilities()?,
+            schema: rules.schema(),
+            capabilities: rules.capabilities(),
+            rules,
             row: node.row.map(|row| &index.request.rows[row]),
             seen: node.row.map_or(ReadResult::NotRead, |row| index.seen[row]),
             adopts: false,

@@ -13,13 +13,7 @@ impl RequestIndex<'_> {
         case: &DeclaredResource<'s, '_>,
         previous: Option<&'s Stored>,
     ) -> Secrecy<'s> {
-        let rules = self.kind(case.node.kind).rules.as_ref();
-        Secrecy {
-            schema: case.schema,
-            identity: rules.map_or(&[][..], |rules| rules.identity()),
-            not_secret: rules.map_or(&[][..], |rules| rules.not_secret()),
-            stored: previous.map(|sent| (sent, self.request.key)),
-        }
+        Secrecy { stored: previous.map(|sent| (sent, self.request.key)), ..Secrecy::of_type(case.rules) }
     }
 
     /// Whether one of a stack's references yields a secret, directly or through further references. A value is secret

@@ -13,9 +13,8 @@ impl<'a> Checks<'_, 'a> {
         case: &DeclaredResource<'_, 'a>,
         properties: &DeclaredProperties<'_>,
     ) {
-        let Some(rules) = &self.index.kind(case.node.kind).rules else { return };
         let resource = case.resource();
-        for path in rules.identity() {
+        for path in case.rules.identity() {
             if !declared_at(properties, path).is_some_and(|value| self.is_secret(case, value)) {
                 continue;
             }

@@ -17,6 +17,11 @@ use formwork_core_model::{
     OnFailure, PatchOp, Row, Step, Undo, fingerprint,
 };
 
+/// Whether creating a resource makes the very object that it imports.
+fn declares_id(case: &DeclaredResource<'_, '_>, native_id: &NativeId) -> bool {
+    case.rules.declares_id(native_id, &|path| text_at(&case.resource().properties, path))
+}
+
 /// The metadata that marks an adopted object as tainted. The next step replaces it.
 ///
 /// It is an annotation and not a field of the step, because the hashes of released plans cover it.
@@ -62,7 +67,7 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
             },
             // There may be no object to adopt, but a create would make the one with this very id.
             None if (case.is_resolving() || matches!(found, Some(Import::Gone(_))))
-                && self.declares_id(case, native_id) =>
+                && declares_id(case, native_id) =>
             {
                 self.create(case, CauseKind::Other, "has no object to adopt", None);
             }
@@ -75,14 +80,6 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
             },
         }
         true
-    }
-
-    /// Whether creating a resource makes the very object that it imports.
-    fn declares_id(&self, case: &DeclaredResource<'_, '_>, native_id: &NativeId) -> bool {
-        let rules = self.index.kind(case.node.kind).rules.as_deref();
-        rules.is_some_and(|rules| {
-            rules.declares_id(native_id, &|path| text_at(&case.resource().properties, path))
-        })
     }
 
     /// The row as it will be after the import, or the reason why the import is not possible.

@@ -146,7 +146,7 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
             && deleted.is_none()
             && resource.handling.order == Some(ReplaceOrder::CreateFirst)
             && !takes_another_id(case, &patch)
-            && !self.names_another_object(case, &change);
+            && !names_another_object(case, &change);
         patch.extend(no_longer_ignored);
         // A group's patch lists the inner objects that its provider would create.
         if case.node.is_group() {
@@ -154,7 +154,7 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
                 self.provider_round.consult_create(self.draft, case, &change.properties, Some(&object.sent));
         }
         step.patch = settled_patch(case, patch);
-        let keeps_id = self.declares_old_id(case, &change) || chooses_old_id(case, &change);
+        let keeps_id = declares_old_id(case, &change) || chooses_old_id(case, &change);
         change.fill(case, &mut step);
         let fallback = has_fallback.then(|| step.clone());
         let identity = if conditional { NativeIdEffect::MayChange } else { NativeIdEffect::Changes };
@@ -172,18 +172,6 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
         }
     }
 
-    /// Whether the declaration gives the new object another id than the old one has. This is
-    /// [`takes_another_id`] for a type whose id consists of several properties.
-    fn names_another_object(&self, case: &DeclaredResource<'_, '_>, change: &PendingChange<'_>) -> bool {
-        let Some(rules) = self.index.kind(case.node.kind).rules.as_deref() else { return false };
-        let object = change.object;
-        let declared = change.properties.to_planned();
-        let before = |path: &Path| text_at(&object.sent, path);
-        // A value that is not known yet may turn out the same.
-        let after = |path: &Path| text_at(&declared, path).or_else(|| before(path));
-        rules.declares_id(&object.native_id, &before) && !rules.declares_id(&object.native_id, &after)
-    }
-
     /// Whether a replacement's create is sure to be for the id of the old object, in the same place.
     fn needs_old_id(&self, case: &DeclaredResource<'_, '_>, change: &PendingChange<'_>) -> bool {
         let resource = case.resource();
@@ -194,23 +182,7 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
         stays
             && resource.import.is_none()
             && !self.provider_round.may_have_expired(case)
-            && self.declares_old_id(case, change)
-    }
-
-    /// Whether a declaration's values make up the id of its old object.
-    fn declares_old_id(&self, case: &DeclaredResource<'_, '_>, change: &PendingChange<'_>) -> bool {
-        let object = change.object;
-        let Some(rules) = self.index.kind(case.node.kind).rules.as_deref() else { return false };
-        if object.type_name != case.resource().type_name {
-            return false;
-        }
-        let declared = change.properties.to_planned();
-        // A value that is removed, or not known yet, equals nothing.
-        let text = |path: &Path| {
-            let is_set = declared.at(path).is_some() || object.sent.at(path).is_some();
-            is_set.then(|| text_at(&declared, path).unwrap_or_default())
-        };
-        rules.declares_id(&object.native_id, &text)
+            && declares_old_id(case, change)
     }
 
     /// Rejects an undeclared dependent of a replaced resource if its row does not show where the reference is
@@ -379,6 +351,33 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
         let when = Condition::Replaced(step);
         self.draft.cleanups.push(CleanupDraft { node: Some(case.index), native_id, when, ..cleanup });
     }
+}
+
+/// Whether the declaration gives the new object another id than the old one has. This is
+/// [`takes_another_id`] for a type whose id consists of several properties.
+fn names_another_object(case: &DeclaredResource<'_, '_>, change: &PendingChange<'_>) -> bool {
+    let object = change.object;
+    let declared = change.properties.to_planned();
+    let before = |path: &Path| text_at(&object.sent, path);
+    // A value that is not known yet may turn out the same.
+    let after = |path: &Path| text_at(&declared, path).or_else(|| before(path));
+    case.rules.declares_id(&object.native_id, &before) && !case.rules.declares_id(&object.native_id, &after)
+}
+
+/// Whether a declaration's values make up the id of its old object.
+fn declares_old_id(case: &DeclaredResource<'_, '_>, change: &PendingChange<'_>) -> bool {
+    let object = change.object;
+
+    if object.type_name != case.resource().type_name {
+        return false;
+    }
+    let declared = change.properties.to_planned();
+    // A value that is removed, or not known yet, equals nothing.
+    let text = |path: &Path| {
+        let is_set = declared.at(path).is_some() || object.sent.at(path).is_some();
+        is_set.then(|| text_at(&declared, path).unwrap_or_default())
+    };
+    case.rules.declares_id(&object.native_id, &text)
 }
 
 /// Whether the declaration chooses the id, and keeps it.
