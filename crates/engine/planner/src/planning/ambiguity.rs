@@ -135,8 +135,7 @@ pub(super) fn reject_possible_renames(
     questions.extend(provider_round.take_questions());
     // The edit is ambiguous if pairing by label would rename the object in place.
     for separation in guessed {
-        let Some(outcome) = draft.planned_outcomes[separation.node] else { continue };
-        let step = &draft.steps[outcome.step.index()];
+        let Some(step) = draft.last_step(crate::graph::narrow(separation.node)) else { continue };
         let is_rejected = step.patch_operations().iter().any(|change| change.immutable);
         if step.action == Action::Update && !is_rejected {
             found.push(index.ambiguous_separation(separation));

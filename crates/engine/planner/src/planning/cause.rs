@@ -141,9 +141,8 @@ impl PlanDraft<'_, '_> {
     /// The shortened cause of the step that a reference waits for: its first links and its root.
     fn inherited(&self, case: &DeclaredResource<'_, '_>, reference: &Ref) -> Vec<CauseLink> {
         let Referent::Node(node) = self.index.find(case.node.stack, &reference.to) else { return Vec::new() };
-        let Some(planned_outcome) = self.planned_outcomes[node as usize] else { return Vec::new() };
-        let links = &self.steps[planned_outcome.step.index()].cause.0;
-        let Some((root, rest)) = links.split_last() else { return Vec::new() };
+        let Some(step) = self.last_step(node) else { return Vec::new() };
+        let Some((root, rest)) = step.cause.0.split_last() else { return Vec::new() };
         let shown = rest.iter().take(MAX_INHERITED - 1);
         shown.chain(std::iter::once(root)).map(|link| link.clone().with_kind(CauseKind::Upstream)).collect()
     }

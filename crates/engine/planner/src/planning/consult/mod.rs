@@ -312,10 +312,7 @@ impl<'w, 'a> ProviderRound<'w, 'a> {
         // A secret that another object holds is known only by a mark, which may stay the same when the secret changes.
         let may_have_changed = |on: &u32| {
             !self.index.node(*on).resource.is_target()
-                && draft.planned_outcomes[*on as usize].is_some_and(|outcome| {
-                    let step = &draft.steps[outcome.step.index()];
-                    step.action.has_effect() || step.has_inputs()
-                })
+                && draft.last_step(*on).is_some_and(|step| step.action.has_effect() || step.has_inputs())
         };
         let mut borrows_secret = false;
         case.resource().properties.for_each_leaf(&mut |path, leaf| {

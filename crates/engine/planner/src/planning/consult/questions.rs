@@ -144,17 +144,16 @@ impl<'w, 'a> ProviderRound<'w, 'a> {
         case: &DeclaredResource<'_, '_>,
     ) -> Option<MarkedTarget> {
         let name = case.resource().target.clone().unwrap_or_else(|| TargetName::from(""));
-        let changes =
-            |node: u32| draft.planned_outcomes[node as usize].is_some_and(|outcome| !outcome.settled);
+
         let node = match self.index.find_target(case.node.stack, &name) {
-            Referent::Node(node) if changes(node) => node,
+            Referent::Node(node) if draft.is_pending(node) => node,
             _ => return Some((Arc::new(QuestionTarget { name, declared: None }), Vec::new())),
         };
         if let Some(known) = self.targets.get(&node) {
             return known.clone();
         }
         let previous = self.index.object_of(node).map(|(object, _)| &object.sent);
-        let planned = self.resolve_quietly(draft, node, previous, ReferenceValues::Planned).0.to_planned();
+        let planned = self.planned_quietly(draft, node, previous);
         let target = planned.is_known().then(|| {
             let mark = self.index.request.key.token(&[&serde_json::to_vec(&planned).unwrap_or_default()]);
             let declared =
@@ -182,6 +181,16 @@ impl<'w, 'a> ProviderRound<'w, 'a> {
         };
         let row = self.index.row_of(Referent::Node(node)).map(|row| row.id.clone());
         QuestionValue { planned, secrets, row }
+    }
+
+    /// The properties of a resource as the plan so far has them. Nothing is reported.
+    pub(crate) fn planned_quietly(
+        &self,
+        draft: &PlanDraft<'_, 'a>,
+        node: u32,
+        previous: Option<&'a Stored>,
+    ) -> Planned {
+        self.resolve_quietly(draft, node, previous, ReferenceValues::Planned).0.to_planned()
     }
 
     /// Resolves a declaration once more, for the sources of its secrets or with other values. Its errors were reported

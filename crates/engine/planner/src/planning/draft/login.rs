@@ -64,8 +64,7 @@ impl PlanDraft<'_, '_> {
             return None;
         };
         let Referent::Node(source) = self.index.find(case.node.stack, &declared.to) else { return None };
-        let step = &self.steps
-            [self.planned_outcomes[source as usize].filter(|outcome| outcome.settled)?.step.index()];
+        let step = self.last_step(source).filter(|_| !self.is_pending(source))?;
         let earlier = self.index.request.rows[self.index.node(source).row?].current.as_ref()?;
         let has_same_arguments = step.after.is_none() || step.declares_as_sent(earlier) == Some(true);
         let is_renewed = self.index.node(source).abilities.data_source

@@ -221,12 +221,7 @@ impl<'w, 'a> PlanDraft<'w, 'a> {
     pub(crate) fn after(&self, node: u32) -> Vec<StepId> {
         let dependencies = self.links.nodes.successors(node as usize);
         let mut after = Vec::with_capacity(dependencies.len() + 1);
-        after.extend(
-            dependencies
-                .iter()
-                .filter_map(|on| self.planned_outcomes[*on as usize])
-                .map(|planned_outcome| planned_outcome.step),
-        );
+        after.extend(dependencies.iter().filter_map(|on| Some(self.planned_outcomes[*on as usize]?.step)));
         if !self.resolving.is_empty() {
             let row = self.index.node(node).row;
             after.extend(row.and_then(|row| self.resolving.get(&row)));
@@ -263,6 +258,11 @@ impl<'w, 'a> PlanDraft<'w, 'a> {
         self.steps.get(self.planned_outcomes[node as usize]?.step.index())
     }
 
+    /// Whether the plan so far changes the values of a resource.
+    pub(crate) fn is_pending(&self, node: u32) -> bool {
+        self.planned_outcomes[node as usize].is_some_and(|outcome| !outcome.settled)
+    }
+
     /// The planned outcome of the declared resource that a reference names.
     pub(crate) fn planned_outcome_of(
         &self,
@@ -280,10 +280,7 @@ impl<'w, 'a> PlanDraft<'w, 'a> {
         let target =
             case.resource().target.as_ref().map(|name| self.index.find_target(case.node.stack, name));
         let mut dependencies = self.links.nodes.successors(case.index as usize).iter();
-        dependencies.any(|on| {
-            target != Some(Referent::Node(*on))
-                && self.planned_outcomes[*on as usize].is_some_and(|outcome| !outcome.settled)
-        })
+        dependencies.any(|on| target != Some(Referent::Node(*on)) && self.is_pending(*on))
     }
 
     /// Whether an earlier step changes a resource that this one names in `dependsOn`.
@@ -292,9 +289,7 @@ impl<'w, 'a> PlanDraft<'w, 'a> {
         let mut named =
             resource.dependencies().map(|(on, _)| on).chain(resource.handling.awaited.iter().cloned());
         named.any(|on| match self.index.find(case.node.stack, &on) {
-            Referent::Node(node) => {
-                self.planned_outcomes[node as usize].is_some_and(|outcome| !outcome.settled)
-            }
+            Referent::Node(node) => self.is_pending(node),
             _ => false,
         })
     }

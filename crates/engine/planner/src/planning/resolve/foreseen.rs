@@ -8,7 +8,7 @@ use crate::opinion::{Piece, SecretSource, data_id, is_null_output, is_within, ov
 use crate::planning::consult::ReferenceValues;
 use crate::planning::draft::{NativeIdEffect, PlannedOutcome};
 use crate::planning::request_index::Referent;
-use formwork_core_model::{Digest, Json, Part, Path, Ref, Secret, Stored, StoredLeaf};
+use formwork_core_model::{Digest, Json, Part, Path, Ref, Secret, Step, Stored, StoredLeaf};
 use std::cell::RefCell;
 
 /// The pieces of each secret in a declaration.
@@ -35,6 +35,11 @@ impl Resolver<'_, '_> {
                 PlannedOutcome { identity: NativeIdEffect::Stays, settled: true, ..outcome }
             }
         })
+    }
+
+    /// The last step that is planned for a resource so far.
+    pub(super) fn last_step(&self, node: u32) -> Option<&Step> {
+        self.steps.get(self.planned_outcomes[node as usize]?.step.index())
     }
 
     /// The value that a reference will have, according to its provider's opinion on the resource `node`.

@@ -85,7 +85,7 @@ impl Resolver<'_, '_> {
         loop {
             let Referent::Node(index) = self.index.find(stack, &reference.to) else { return None };
             let node = self.index.node(index);
-            let step = self.steps.get(self.planned_outcomes[index as usize]?.step.index())?;
+            let step = self.last_step(index)?;
             let repeats_inputs = node.abilities.plans || node.abilities.data_source;
             if !repeats_inputs || reference.json.is_some() {
                 return None;

@@ -39,7 +39,7 @@ impl Resolver<'_, '_> {
 
     /// The referenced value as its resource's step sends it.
     fn declared_value(&self, node: u32, reference: &Ref) -> Option<Json> {
-        let step = self.steps.get(self.planned_outcomes[node as usize]?.step.index())?;
+        let step = self.last_step(node)?;
         let path = reference.path.property()?;
         let value = step.after.as_ref()?.at(&path)?.into_plain()?;
         let is_known = if step.may_replace() {
@@ -52,8 +52,7 @@ impl Resolver<'_, '_> {
 
     /// Whether a group takes the name of an object that another group replaces, and so [must follow](Self::must_follow) it.
     pub(super) fn links_groups_by_name(&self, node: u32, reference: &Ref) -> bool {
-        let step =
-            self.planned_outcomes[node as usize].and_then(|outcome| self.steps.get(outcome.step.index()));
+        let step = self.last_step(node);
         self.values != ReferenceValues::Present
             && step.is_some_and(|step| self.index.names_replaced_in_group(node, step, reference, true))
             && self.index.request.catalog.kind_of(&self.resource.type_name) == ResourceKind::Group

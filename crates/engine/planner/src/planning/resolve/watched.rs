@@ -62,7 +62,7 @@ impl Resolver<'_, '_> {
         {
             return None;
         }
-        let step = self.steps.get(self.planned_outcomes[node as usize]?.step.index())?;
+        let step = self.last_step(node)?;
         step.after.as_ref()?.at(&path)?.into_plain()
     }
 
@@ -78,8 +78,7 @@ impl Resolver<'_, '_> {
     /// Whether the provider will return a value as its step writes it. A provider may add to a collection, and may spell
     /// a string differently, unless it plans the change or has returned that property verbatim before.
     fn is_returned_as_sent(&self, node: u32, reference: &Ref, value: &Json) -> bool {
-        let outcome = self.planned_outcomes[node as usize];
-        let step = outcome.and_then(|outcome| self.steps.get(outcome.step.index()));
+        let step = self.last_step(node);
         if !step.is_some_and(|step| matches!(step.action, Action::Create | Action::Update | Action::Replace))
         {
             return false;

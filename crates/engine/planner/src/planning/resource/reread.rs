@@ -110,13 +110,8 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
         let index = self.index;
         let resource = case.resource();
         let mut namings = Vec::new();
-        if self
-            .draft
-            .links
-            .nodes
-            .successors(case.index as usize)
-            .iter()
-            .all(|on| self.replacement_of(*on).is_none())
+        let dependencies = self.draft.links.nodes.successors(case.index as usize);
+        if dependencies.iter().all(|on| self.replacement_of(*on).is_none())
             || matches!(
                 ResourceKind::from_type(&resource.type_name, case.node.abilities),
                 ResourceKind::Target | ResourceKind::Generator
@@ -148,7 +143,7 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
 
     /// The step that gives a resource or a group a new object, if the old one may be deleted.
     fn replacement_of(&self, node: u32) -> Option<&Step> {
-        let step = self.draft.steps.get(self.draft.planned_outcomes[node as usize]?.step.index())?;
+        let step = self.draft.last_step(node)?;
         if !step.may_replace() {
             return replaced_in_group(step).next().map(|_| step);
         }
@@ -191,11 +186,7 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
     fn ask_which_are_fixed(&mut self, case: &DeclaredResource<'_, 'a>, namings: &mut [Naming]) {
         let Some((object, live)) = self.index.object_of(case.index) else { return };
         let previous = case.object().map(|object| &object.sent);
-        let mut planned = self
-            .provider_round
-            .resolve_quietly(self.draft, case.index, previous, ReferenceValues::Planned)
-            .0
-            .to_planned();
+        let mut planned = self.provider_round.planned_quietly(self.draft, case.index, previous);
         for naming in namings.iter() {
             let unknown = PlannedLeaf::Unknown { from: vec![naming.reference.clone()], secret: false };
             planned = with_value(&planned, &naming.path, Some(Planned::Leaf(unknown)));
@@ -267,12 +258,9 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
         step.before.clone_from(&last.before);
         // A new object gets the declared values at ignored paths.
         step.after = match (&case.node.ignored, case.object()) {
-            (Some(_), Some(object)) => Some(
-                self.provider_round
-                    .resolve_quietly(self.draft, case.index, Some(&object.sent), ReferenceValues::Planned)
-                    .0
-                    .to_planned(),
-            ),
+            (Some(_), Some(object)) => {
+                Some(self.provider_round.planned_quietly(self.draft, case.index, Some(&object.sent)))
+            }
             _ => last.after.clone(),
         };
         step.inputs.clone_from(&last.inputs);
