@@ -96,7 +96,7 @@ pub use provider::{AskAnswer, AskCall, is_in_scope};
 pub use row_objects::object_for_step;
 pub use spec::{Opening, OperationSpec, ReplayError};
 pub use stack_outcomes::StackOutcome;
-pub use step_properties::{select, shown_by};
+pub use step_properties::shown_by;
 pub use surviving_objects::may_overlap;
 pub use turns::namespace_of;
 pub use values::omitted::adds_properties;

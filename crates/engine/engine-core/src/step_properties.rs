@@ -14,6 +14,7 @@ use formwork_core_model::{
     StoredLeaf, TargetRev, TextPiece, Visibility, as_text, depth, digest_of, digest_of_part, digest_of_text,
     group, omits_secret, same, secret_digest_at,
 };
+use formwork_planner::select_part;
 use std::convert::Infallible;
 
 /// Finds the row for one of the plan's row references.
@@ -247,7 +248,7 @@ impl Resolver<'_, '_> {
         let shown = digest_part(&object.echo, path)?;
         let Plaintext::Clear(given) = plaintext(&part(&object.sent, path.segments())?) else { return None };
         let is_same = digest_of(self.key, &given) == shown;
-        is_same.then(|| select(given, bound.reference.json.as_ref())).flatten()
+        is_same.then(|| select_part(given, bound.reference.json.as_ref())).flatten()
     }
 
     /// A secret that another object's provider holds, with its digest; `None` if the reference is not to such
@@ -332,7 +333,7 @@ pub(crate) fn value_of(rows: Rows<'_, '_>, bound: &BoundRef) -> Result<Json, Unr
         .or_else(|| as_written(object, &bound.reference))
         .or_else(|| is_omitted(object, &bound.reference.path).then_some(Plaintext::Hidden));
     match found.ok_or_else(missing)? {
-        Plaintext::Clear(value) => select(value, bound.reference.json.as_ref()).ok_or_else(missing),
+        Plaintext::Clear(value) => select_part(value, bound.reference.json.as_ref()).ok_or_else(missing),
         Plaintext::Hidden => Err(Unresolved::Unavailable(Ref::clone(&bound.reference))),
     }
 }
@@ -341,7 +342,7 @@ pub(crate) fn value_of(rows: Rows<'_, '_>, bound: &BoundRef) -> Result<Json, Unr
 /// if it is also used in a secret.
 pub fn shown_by(row: &Row, reference: &Ref) -> Option<Json> {
     match look_up(row.current.as_ref()?, &reference.path)? {
-        Plaintext::Clear(value) => select(value, reference.json.as_ref()),
+        Plaintext::Clear(value) => select_part(value, reference.json.as_ref()),
         Plaintext::Hidden => None,
     }
 }
@@ -487,17 +488,6 @@ pub(crate) fn digest_part(stored: &Stored, path: &Path) -> Option<Digest> {
         StoredPart::Tree(Stored::Leaf(leaf)) => leaf.digest(),
         _ => None,
     }
-}
-
-/// Selects a part of a value, which may be JSON data or a string of JSON. Without `path`, returns the whole
-/// value.
-pub fn select(value: Json, path: Option<&Path>) -> Option<Json> {
-    let Some(path) = path else { return Some(value) };
-    let whole = match &value {
-        Json::String(text) => serde_json::from_str(text).ok()?,
-        _ => value,
-    };
-    path.get(&whole).cloned()
 }
 
 /// Converts prepared properties to the form that the change rule compares.

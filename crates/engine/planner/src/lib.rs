@@ -75,7 +75,7 @@ pub use planning::{
     is_placeholder, name_hooks_again, order_stacks, plan_move, refers_to_replaced, renames_object,
     replaced_in_group, request_replacement,
 };
-pub use planning::{decide_new_labels, matched_rows, possible_moves};
+pub use planning::{decide_new_labels, matched_rows, possible_moves, select_part};
 pub use provider_value::ProviderValue;
 pub use reference_names::ReferenceNames;
 #[doc(hidden)]

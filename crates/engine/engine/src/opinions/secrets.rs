@@ -14,8 +14,7 @@ use formwork_core_model::{
     Digest, ErrorCode, Failure, Formula, Json, NativeId, Operand, PlannedLeaf, Row, RowId, Secret,
     SecretSlots, SlotId, StackId, TargetName, TargetRev, TypeName, as_text,
 };
-use formwork_engine_core::select;
-use formwork_planner::{Piece, QuestionTarget, QuestionValue, SecretSource};
+use formwork_planner::{Piece, QuestionTarget, QuestionValue, SecretSource, select_part};
 use formwork_plugin::{CallContext, Private, ResourcePlugin};
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
@@ -211,7 +210,7 @@ impl<'a> SecretResolver<'a> {
     /// Another resource's secret; `None` if its object has no such value.
     async fn fetch_lent(&self, secret_source: &SecretSource) -> Result<Option<Secret<Json>>, Failure> {
         if let Some(planned) = &secret_source.planned {
-            return Ok(select(planned.expose().clone(), secret_source.json.as_ref()).map(Secret::new));
+            return Ok(select_part(planned.expose().clone(), secret_source.json.as_ref()).map(Secret::new));
         }
         let key =
             (secret_source.type_name.clone(), secret_source.target.clone(), secret_source.native_id.clone());
@@ -227,7 +226,7 @@ impl<'a> SecretResolver<'a> {
                 .remove(slot)
                 .map(Secret::into_exposed);
         }
-        Ok(value.and_then(|value| select(value, secret_source.json.as_ref())).map(Secret::new))
+        Ok(value.and_then(|value| select_part(value, secret_source.json.as_ref())).map(Secret::new))
     }
 
     /// Reads an object's properties, including its secrets.

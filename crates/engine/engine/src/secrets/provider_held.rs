@@ -9,7 +9,8 @@ use crate::targets::TargetLocation;
 use formwork_core_model::{
     ErrorCode, Failure, Json, OperationErrorCode, Secret, SecretSlots, SlotId, StackId, TargetRev, Timestamp,
 };
-use formwork_engine_core::{Call, CallKind, SecretFill, SecretOutput, SecretPiece, select};
+use formwork_engine_core::{Call, CallKind, SecretFill, SecretOutput, SecretPiece};
+use formwork_planner::select_part;
 use std::collections::BTreeMap;
 
 /// The targets of the objects whose secrets a call needs.
@@ -115,7 +116,7 @@ impl Calls {
             Some(value) => {
                 // The plugin has seen this secret, so it must be redacted from the plugin's log too.
                 plugin.conceal(&Secret::new(value.clone()));
-                let part = select(value.clone(), output.json.as_ref()).map(Secret::new);
+                let part = select_part(value.clone(), output.json.as_ref()).map(Secret::new);
                 Ok(part.inspect(|secret| plugin.conceal(secret)).ok_or("it has no value at that path"))
             }
             None => Ok(Err("its provider does not return it")),

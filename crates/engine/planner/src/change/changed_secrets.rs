@@ -178,6 +178,6 @@ fn is_declared(sent: View<'_, StoredLeaf>, path: &[Segment]) -> bool {
 }
 
 /// A path up to its first list. A provider's order of elements need not be the declared one.
-fn outside_lists(path: &Path) -> Path {
+pub(crate) fn outside_lists(path: &Path) -> Path {
     path.segments().iter().take_while(|segment| matches!(segment, Segment::Key(_))).cloned().collect()
 }

@@ -55,6 +55,7 @@ pub use unready::until_ready;
 pub use untouched::keep_baseline;
 
 pub(crate) use additive::{Lifted, lift, merge};
+pub(crate) use changed_secrets::outside_lists;
 pub(crate) use patches::as_configured;
 pub(crate) use properties::{DeclaredProperties, Member, awaited_by};
 pub(crate) use rule::{

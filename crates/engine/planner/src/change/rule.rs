@@ -280,8 +280,7 @@ impl PropertyFindings {
 
     /// Adds the certain change that sets a property to its declared value.
     fn add_declared(&mut self, existing: &ExistingObject<'_>, name: &str, member: &Member<'_>, drift: bool) {
-        let operation = operation(existing, name, Some(member), drift);
-        self.add_definite(operation);
+        self.add_definite(operation(existing, name, Some(member), drift));
     }
 
     /// Adds a certain change, and notes its path if it forces a replacement.

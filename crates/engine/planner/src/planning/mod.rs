@@ -56,7 +56,7 @@ pub(crate) use make::make;
 pub use matching::{matched_rows, possible_moves};
 pub use new_labels::decide_new_labels;
 pub use requested::request_replacement;
-pub(crate) use resolve::select_part;
+pub use resolve::select_part;
 pub use resource::adopted_certainty;
 pub use row_edit::{RowEdit, add_edit};
 pub use row_move::{RowMove, plan_move};

@@ -363,10 +363,7 @@ impl<'a> RequestIndex<'a> {
     fn add_types(&mut self) {
         let rows = self.request.rows;
         for row in rows {
-            if let Some(object) = &row.current {
-                self.intern(&object.type_name);
-            }
-            for object in &row.deposed {
+            for object in row.current.iter().chain(&row.deposed) {
                 self.intern(&object.type_name);
             }
             if let Some(intent) = &row.intent {
@@ -524,10 +521,7 @@ impl<'a> RequestIndex<'a> {
             RefTarget::Target(target) => return self.find_target(stack, target),
             RefTarget::Stack(_) | RefTarget::Policy(_) => return Referent::Nothing,
         };
-        let stack = match other {
-            None => Some(stack),
-            Some(key) => self.stack_index.get(key).copied(),
-        };
+        let stack = other.as_ref().map_or(Some(stack), |key| self.stack_named(key));
         let type_name = type_name.as_ref().map(TypeName::as_str);
         stack.map_or(Referent::Nothing, |stack| self.find_name(stack, label.as_str(), type_name))
     }

@@ -596,7 +596,7 @@ fn select(value: Json, part: Option<&Path>) -> RefValue {
 
 /// Selects a part of a value, which may be JSON data or a string of JSON. Without `part`, returns the whole
 /// value.
-pub(crate) fn select_part(value: Json, part: Option<&Path>) -> Option<Json> {
+pub fn select_part(value: Json, part: Option<&Path>) -> Option<Json> {
     let Some(part) = part else { return Some(value) };
     let whole = match &value {
         Json::String(text) => serde_json::from_str(text).ok(),

@@ -6,7 +6,7 @@ use formwork_core_model::{
     Action, BoundRef, InputLeaf, InputPart, Inputs, Json, Ownership, Path, Planned, RefPath, Secret, Segment,
     Step, as_text,
 };
-use formwork_engine_core::select;
+use formwork_planner::select_part;
 use formwork_platform::DryRunWrite;
 use std::borrow::Cow;
 use std::collections::BTreeSet;
@@ -121,6 +121,6 @@ impl Script {
             RefPath::Property(path) => path.get(object.properties.as_ref()?)?.clone(),
             RefPath::Output(name) => object.properties.as_ref()?.get(&**name)?.clone(),
         };
-        select(value, bound.reference.json.as_ref())
+        select_part(value, bound.reference.json.as_ref())
     }
 }

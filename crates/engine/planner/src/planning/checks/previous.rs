@@ -81,9 +81,8 @@ impl<'a> Checks<'_, 'a> {
             let is_reported = self.found.errors().any(|error| error.path == full);
             if !is_reported {
                 let text = format!("`{}.{path}` keeps its stored value, but {problem}", node.resource.label);
-                let place = index.request.desired.source_map.place(&full);
-                let error = Diagnostic::error(ErrorCode::SecretUnavailableDiagnostic, full, text);
-                self.found.push(error.at(place).hint(hint));
+                let code = ErrorCode::SecretUnavailableDiagnostic;
+                self.found.push(index.property_error(node.resource, path, code, text).hint(hint));
             }
         });
     }

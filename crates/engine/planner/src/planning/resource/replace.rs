@@ -367,7 +367,6 @@ fn names_another_object(case: &DeclaredResource<'_, '_>, change: &PendingChange<
 /// Whether a declaration's values make up the id of its old object.
 fn declares_old_id(case: &DeclaredResource<'_, '_>, change: &PendingChange<'_>) -> bool {
     let object = change.object;
-
     if object.type_name != case.resource().type_name {
         return false;
     }

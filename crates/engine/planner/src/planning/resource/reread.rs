@@ -4,7 +4,7 @@
 //! none of them. After the replacement each is read again, updated if it differs, and created if it is gone.
 
 use super::ResourcePlanner;
-use crate::change::ChangeDecision;
+use crate::change::{ChangeDecision, outside_lists};
 use crate::opinion::overlap;
 use crate::planning::case::DeclaredResource;
 use crate::planning::cause::{cause_about, declaration_place};
@@ -15,8 +15,7 @@ use crate::planning::request_index::{ReadResult, Referent};
 use crate::planning::resolve::unavailable;
 use formwork_core_model::{
     Action, Condition, DeletionPolicy, DependentFate, Diagnostic, DiagnosticDetail, ErrorCode, Guard, Label,
-    Object, Patch, Path, Planned, PlannedLeaf, Ref, ResourceKind, RowRef, Segment, Step, StepId, stricter,
-    with_value,
+    Object, Patch, Path, Planned, PlannedLeaf, Ref, ResourceKind, RowRef, Step, StepId, stricter, with_value,
 };
 
 /// The property in which the types of providers have the references that only order them.
@@ -206,12 +205,7 @@ impl<'a> ResourcePlanner<'_, '_, 'a> {
                     if opinion.failure.is_none() && opinion.problems.is_empty() =>
                 {
                     // The provider may have another order for the elements of a set.
-                    let keys = naming
-                        .path
-                        .segments()
-                        .iter()
-                        .take_while(|segment| matches!(segment, Segment::Key(_)));
-                    let path: Path = keys.cloned().collect();
+                    let path = outside_lists(&naming.path);
                     opinion.replace_paths.iter().any(|fixed| overlap(fixed, &path))
                 }
                 QuestionState::Answered(_) | QuestionState::Impossible => true,
