@@ -282,15 +282,10 @@ impl Batch {
     /// batch is durable; the result of a grant is committed and started like any other. One commit then
     /// covers both the end of a step and the intents of the steps that waited for it.
     pub fn take_permit_requests(&mut self) -> Vec<PermitRequest> {
-        let mut requests = Vec::new();
-        self.then.retain(|act| match act {
-            Act::RequestPermit(request) => {
-                requests.push(request.clone());
-                false
-            }
-            _ => true,
-        });
-        requests
+        let taken = self.then.extract_if(.., |act| matches!(act, Act::RequestPermit(_)));
+        taken
+            .filter_map(|act| if let Act::RequestPermit(request) = act { Some(request) } else { None })
+            .collect()
     }
 
     /// Whether there is nothing to store and nothing to start.

@@ -174,7 +174,7 @@ pub(crate) enum CancelMode {
 }
 
 /// The journaled state of an operation.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct DurableState {
     /// The number of the next entry.
     pub(crate) sequence: u64,
@@ -195,18 +195,7 @@ pub(crate) struct DurableState {
 
 impl DurableState {
     pub(crate) fn new(steps: usize) -> Self {
-        Self {
-            sequence: 0,
-            steps: vec![StepTracks::default(); steps],
-            own: FxHashMap::default(),
-            rollbacks: Vec::new(),
-            canceled: None,
-            first_failure: None,
-            failures: Vec::new(),
-            leaks: Vec::new(),
-            finished: None,
-            ended: 0,
-        }
+        Self { steps: vec![StepTracks::default(); steps], ..Self::default() }
     }
 
     pub(crate) fn track(&self, key: TrackKey) -> Option<&Track> {

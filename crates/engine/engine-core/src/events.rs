@@ -1,7 +1,7 @@
 //! Builds an operation's progress events.
 
 use crate::batch::Draft;
-use crate::durable_state::{OutcomeKind, TrackKey};
+use crate::durable_state::TrackKey;
 use crate::progress::Progress;
 use formwork_core_model::{
     Action, Condition, Event, EventAction, EventStatus, EventSubject, Failure, NativeId, Outcome, RowId,
@@ -103,7 +103,7 @@ impl Draft {
             .or_else(|| progress.facts.track(key)?.acts_on.clone())
             .or_else(|| Some(progress.rows.get(row)?.current.as_ref()?.native_id.clone()));
         let attempt = progress.facts.track(key).map(|track| track.attempt).filter(|attempt| *attempt > 0);
-        let skipped = OutcomeKind::from_outcome(outcome) == OutcomeKind::Skipped;
+        let skipped = matches!(outcome, Outcome::Skipped { .. });
         let mut event = step_event(progress, now, step, row, action, status);
         event.native_id = native_id;
         event.attempt = attempt;

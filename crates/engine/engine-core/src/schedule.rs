@@ -200,7 +200,7 @@ pub(crate) enum Blocked {
 }
 
 /// The progress of a stack's waves.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct Gate {
     /// The index of the current wave.
     open: usize,
@@ -218,7 +218,7 @@ struct Gate {
 }
 
 /// The state that decides which step may start.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Schedule {
     /// For each step, the number of dependencies and barriers that it still waits for.
     missing: Vec<u32>,
@@ -261,13 +261,10 @@ impl Schedule {
             missing[held.index()] += 1;
         }
         let gates = layout.stacks.iter().map(|stack| Gate {
-            open: 0,
             left: stack.waves.iter().map(|wave| saturating_u32(wave.steps.len())).collect(),
             parked: vec![Vec::new(); stack.waves.len()],
             lanes: vec![0; stack.waves.len()],
-            failed_step: None,
-            closed: false,
-            begun: 0,
+            ..Gate::default()
         });
         let instantly = |action: &Action| {
             matches!(action, Action::NoOp | Action::Rename { .. } | Action::Edit { .. } | Action::Forget)
@@ -277,16 +274,13 @@ impl Schedule {
             states: vec![StepState::Idle; plan.steps.len()],
             sent: vec![false; plan.steps.len()],
             gates: gates.collect(),
-            instant: BTreeSet::new(),
-            ready: BTreeSet::new(),
-            blocked: VecDeque::new(),
             open: plan.steps.len(),
             delete_guard: DeleteGuard::new(plan),
             last_gate: LastGate::new(plan),
             barriers,
             turns: Turns::new(plan),
             instantly: plan.steps.iter().map(|step| instantly(&step.action)).collect(),
-            cursor: 0,
+            ..Self::default()
         }
     }
 

@@ -419,12 +419,7 @@ fn as_written(object: &Object, reference: &Ref) -> Option<Plaintext> {
     if reference.visibility == Visibility::Opaque || object.target == TargetRev::default() {
         return None;
     }
-    let found = match &reference.path {
-        RefPath::Property(path) => part(&object.sent, path.segments()),
-        RefPath::Output(name) => part(&object.sent, &[Segment::Key(name.clone())]),
-        RefPath::NativeId => None,
-    };
-    found.map(|found| plaintext(&found))
+    Some(plaintext(&part(&object.sent, reference.path.property()?.segments())?))
 }
 
 /// The plaintext of a stored part, or `Hidden` if it contains a secret.

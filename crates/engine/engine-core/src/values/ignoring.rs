@@ -72,7 +72,7 @@ impl Values<'_> {
 
     /// An observation of a step's object, without the ignored changes.
     pub(crate) fn without_ignored_changes(&self, step: &Step, seen: &Stored) -> Option<Stored> {
-        let object = self.progress.row_for(&step.row)?.current.as_ref()?;
+        let object = self.progress.current(&step.row)?;
         let schema = self.progress.pinned(&step.type_name).map(|pinned| &*pinned.schema);
         Some(ignored_by(step)?.as_answered(schema, seen, &object.echo))
     }

@@ -31,13 +31,12 @@ impl Values<'_> {
             return Ok(ResolvedProperties { sent: Stored::empty_object(), ..ResolvedProperties::default() });
         };
         let pinned = self.progress.pinned(&step.type_name).ok_or_else(|| not_pinned(step))?;
-        let row = self.progress.row_for(&step.row);
         let resolver = Resolver {
             rows: &|row| self.progress.row_for(row),
             key: self.key,
             schema: &pinned.schema,
             keeping: pinned.capabilities.secrets,
-            previous: row.and_then(|row| row.current.as_ref()).map(|object| &object.sent),
+            previous: self.progress.current(&step.row).map(|object| &object.sent),
             after: step.after.as_ref(),
         };
         resolver
@@ -50,7 +49,7 @@ impl Values<'_> {
     /// is no such reference.
     fn with_null_outputs(&self, inputs: &Inputs) -> Option<Inputs> {
         let is_null = |bound: &formwork_core_model::BoundRef| {
-            let Some(object) = self.progress.row_for(&bound.row).and_then(|row| row.current.as_ref()) else {
+            let Some(object) = self.progress.current(&bound.row) else {
                 return false;
             };
             self.progress.pinned(&object.type_name).is_some_and(|pinned| {

@@ -16,12 +16,7 @@ impl Values<'_> {
         answered: &Stored,
     ) -> Option<Failure> {
         let step = self.progress.step(key.step).filter(|step| step.action == Action::Update)?;
-        let object = self
-            .progress
-            .row_of(key.step)?
-            .current
-            .as_ref()
-            .filter(|object| object.native_id == *native_id)?;
+        let object = self.progress.current(&step.row).filter(|object| object.native_id == *native_id)?;
         if self.progress.ownership(step) == Ownership::Additive
             || self.progress.abilities(&step.type_name).plans
         {
