@@ -1,7 +1,7 @@
 //! Prepares a live object for a chart's `lookup`: the values that may be secret become placeholders. No I/O.
 
 use super::annotations::events;
-use super::generated_values::copies::{Source, placeholder_for};
+use super::generated_values::copies::{Source, placeholder_for, unescaped_key};
 use super::render_context::{Address, Found};
 use crate::kinds;
 use crate::object::{is_applied_by_us, is_our_data, is_our_field, items, text};
@@ -36,7 +36,7 @@ pub(crate) fn hiding_command(object: &Address) -> String {
 /// The command that lets `lookup` show one more field of an object.
 pub(crate) fn showing_command(found: &Found, source: &Source) -> String {
     let name = source.pointer.rsplit('/').find(|step| step.parse::<usize>().is_err());
-    let name = source.key().or(name).unwrap_or_default().replace("~1", "/");
+    let name = unescaped_key(source.key().or(name).unwrap_or_default());
     let names = format!("{},{name}", text(&found.object["metadata"]["annotations"][SHOWS_ANNOTATION]));
     annotating_command(
         &source.object,
@@ -171,6 +171,22 @@ mod tests {
             let answer = json!(conceal(live, shows_contents)).to_string();
             answer.contains("canary") || answer.contains("Y2FuYXJ5")
         })
+    }
+
+    #[test]
+    fn a_field_is_named_without_the_escapes_of_its_pointer() {
+        let mut live = json!({
+            "apiVersion": "shop.test/v1", "kind": "Login", "metadata": {"name": "a"}, "spec": {"a~b/c~1": "canary"},
+        });
+        let found = conceal(&live, false);
+        let source = &found.sources[0];
+        assert_eq!(source.names().1, "spec.a~b/c~1");
+        assert_eq!(
+            showing_command(&found, source),
+            "kubectl annotate login a formwork/lookup-shows=a~b/c~1 --overwrite"
+        );
+        live["metadata"]["annotations"][SHOWS_ANNOTATION] = "a~b/c~1".into();
+        assert_eq!(shows_canary(&live), [true, true]);
     }
 
     #[test]

@@ -167,7 +167,7 @@ impl Source {
     /// Its object as `NAMESPACE/NAME`, and its field with dots.
     pub(crate) fn names(&self) -> (String, String) {
         let Address { namespace, name, .. } = &self.object;
-        let field = self.pointer.trim_start_matches('/').replace('/', ".").replace("~1", "/");
+        let field = unescaped_key(&self.pointer.trim_start_matches('/').replace('/', "."));
         let object = if namespace.is_empty() { name.clone() } else { format!("{namespace}/{name}") };
         (object, field)
     }
@@ -197,6 +197,11 @@ impl Source {
         let bytes = contents(&self.object, &self.pointer, field);
         bytes.trim_ascii_end().splitn(self.items, |byte| *byte == b',').nth(self.item).map(<[u8]>::to_vec)
     }
+}
+
+/// A key without the escapes that it has in a JSON pointer.
+pub(crate) fn unescaped_key(escaped: &str) -> String {
+    escaped.replace("~1", "/").replace("~0", "~")
 }
 
 pub(crate) fn is_encoded(object: &Address, pointer: &str) -> bool {
