@@ -13,7 +13,6 @@ use super::new_parents::Origin;
 use super::opinion::plan;
 use super::read_back::note_read_forms;
 use crate::calls::{Applied, Copies, Planned, ProviderSession};
-use crate::declared::CheckedDeclaration;
 use crate::failure::Failure;
 use crate::local_files::{SeenFile, not_deleted};
 use crate::object::{ImportKey, Notes, Object};
@@ -68,16 +67,15 @@ impl Bridge {
 
     /// Plans and applies a create. If it fails without returning an object, looks for one that it may have left.
     async fn create_object(&self, job: &Job, request: &CreateRequest) -> Result<ChangeOutcome, Failure> {
-        let kind = self.kind(&request.resource_type)?;
+        let CreateRequest { resource_type, target_config, secret_paths, .. } = request;
         let mut properties = request.properties.clone().into_exposed();
         let overwrites = Overwrites::take_from(&mut properties);
         let copies = Copies::take_from(&mut properties);
         let properties = Secret::new(properties);
         let properties = properties.expose();
-        let declared = CheckedDeclaration::new(&kind, properties, &[], &request.secret_paths)?;
-        let mut session = self.session_for(kind, &request.target_config, properties).await?;
+        let (mut session, declared) =
+            self.session_for(resource_type, target_config, properties, &[], secret_paths).await?;
         session.copies = copies;
-        session.remember_secrets(properties, &request.secret_paths);
         // A create is planned and applied against a null prior state.
         let nothing = Object::default();
         let planned = match self.0.recent_plans.take(&session, &declared) {
@@ -193,15 +191,14 @@ impl Bridge {
         request: &UpdateRequest,
         private: Option<&Private>,
     ) -> Result<ChangeOutcome, Failure> {
-        let kind = self.kind(&request.resource_type)?;
+        let UpdateRequest { resource_type, target_config, secret_paths, .. } = request;
         let mut properties = request.desired_properties.clone().into_exposed();
         let copies = Copies::take_from(&mut properties);
         let properties = Secret::new(properties);
         let properties = properties.expose();
-        let declared = CheckedDeclaration::new(&kind, properties, &[], &request.secret_paths)?;
-        let mut session = self.session_for(kind, &request.target_config, properties).await?;
+        let (mut session, declared) =
+            self.session_for(resource_type, target_config, properties, &[], secret_paths).await?;
         session.copies = copies;
-        session.remember_secrets(properties, &request.secret_paths);
         let native_id = request.native_id.clone();
         let Some(mut prior) = session.find(&native_id, private).await? else {
             return Ok(failed(Operation::Update, Code::NotFound, "the object no longer exists".to_owned()));

@@ -23,6 +23,7 @@ pub(crate) mod scope;
 mod validation;
 
 use crate::calls::{Copies, ProviderSession, Target};
+use crate::declared::CheckedDeclaration;
 use crate::failure::Failure;
 use crate::installed::{Installed, InstalledError, Settings};
 use crate::kinds::{LoadedType, LoadedTypes};
@@ -137,15 +138,22 @@ impl Bridge {
         self.0.options.directory.iter().chain(&target.directory).collect()
     }
 
-    /// A [session](Self::session) for a call with declared properties, which must name none of Formwork's own files.
+    /// Checks declared properties, which must name none of Formwork's own files, and opens a [session](Self::session) that
+    /// knows their secrets.
     async fn session_for(
         &self,
-        kind: Arc<LoadedType>,
+        type_name: &TypeName,
         target_config: &Secret<Json>,
         properties: &Json,
-    ) -> Result<ProviderSession, Failure> {
+        unknown_paths: &[formwork_model::Path],
+        secret_paths: &[formwork_model::Path],
+    ) -> Result<(ProviderSession, CheckedDeclaration), Failure> {
+        let kind = self.kind(type_name)?;
+        let declared = CheckedDeclaration::new(&kind, properties, unknown_paths, secret_paths)?;
         private_files::check(&self.0.host, &self.directory(&*self.target(target_config)?), properties)?;
-        self.session(kind, target_config).await
+        let mut session = self.session(kind, target_config).await?;
+        session.remember_secrets(properties, secret_paths);
+        Ok((session, declared))
     }
 
     /// A session with the provider of a target, which is started if necessary.

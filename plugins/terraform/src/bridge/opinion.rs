@@ -24,12 +24,10 @@ const WRITE_ONLY_IGNORED: &str =
 impl Bridge {
     /// Plans a create or an update with the provider, and changes nothing. A data source is only validated.
     pub(super) async fn opinion(&self, request: &PlanChangeRequest) -> Result<Opinion, Failure> {
-        let kind = self.kind(&request.resource_type)?;
+        let PlanChangeRequest { resource_type, target_config, unknown_paths, secret_paths, .. } = request;
         let properties = request.properties.expose();
-        let declared =
-            CheckedDeclaration::new(&kind, properties, &request.unknown_paths, &request.secret_paths)?;
-        let mut session = self.session_for(kind, &request.target_config, properties).await?;
-        session.remember_secrets(properties, &request.secret_paths);
+        let (mut session, declared) =
+            self.session_for(resource_type, target_config, properties, unknown_paths, secret_paths).await?;
         let mut opinion = Opinion::default();
         if session.kind.is_data_source {
             session.validate(&declared.config).await?;

@@ -4,7 +4,6 @@ use super::Bridge;
 use super::existing::with_takeover;
 use super::expiry::expired_attribute;
 use super::read_back::as_written;
-use crate::declared::CheckedDeclaration;
 use crate::failure::Failure;
 use crate::local_files;
 use crate::naming::TypeKind;
@@ -112,11 +111,9 @@ impl Bridge {
 
     /// Validates and reads a data source. The result includes its secrets, with their paths.
     pub(super) async fn read_data_source(&self, request: &DataRequest) -> Result<DataResult, Failure> {
-        let kind = self.kind(&request.resource_type)?;
-        let declared =
-            CheckedDeclaration::new(&kind, request.properties.expose(), &[], &request.secret_paths)?;
-        let mut session = self.session_for(kind, &request.target_config, request.properties.expose()).await?;
-        session.remember_secrets(request.properties.expose(), &request.secret_paths);
+        let DataRequest { resource_type, target_config, properties, secret_paths, .. } = request;
+        let (mut session, declared) =
+            self.session_for(resource_type, target_config, properties.expose(), &[], secret_paths).await?;
         session.validate(&declared.config).await?;
         let state = session.read_data(&declared.config).await?;
         let rendered =
