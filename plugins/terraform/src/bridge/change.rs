@@ -201,7 +201,7 @@ impl Bridge {
         session.copies = copies;
         let native_id = request.native_id.clone();
         let Some(mut prior) = session.find(&native_id, private).await? else {
-            return Ok(failed(Operation::Update, Code::NotFound, "the object no longer exists".to_owned()));
+            return Ok(failed(Operation::Update, Code::NotFound, "the object no longer exists"));
         };
         let planned = plan(&mut session, &prior, &declared, None).await?;
         if let Some(path) = planned.replace_paths.first() {
@@ -269,7 +269,7 @@ impl Bridge {
         }
         // A delete in the step that created the object is a rollback.
         if job.step.is_some() && job.step == prior.notes.taken_over_in {
-            let message = "the object existed before its create, so it was not deleted".to_owned();
+            let message = "the object existed before its create, so it was not deleted";
             return Ok(failed(Operation::Delete, Code::AlreadyExists, message));
         }
         // It stays in the state, with the objects that it needs, so that a destroy can still delete them all.
@@ -387,6 +387,6 @@ fn already_exists(import_id: Option<&str>) -> ChangeOutcome {
 }
 
 /// The outcome of a failed change that has no state to store.
-pub(super) fn failed(operation: Operation, code: Code, message: String) -> ChangeOutcome {
+pub(super) fn failed(operation: Operation, code: Code, message: impl Into<String>) -> ChangeOutcome {
     ChangeOutcome { result: ProgressResult::failure(operation, code, message), stored: None }
 }

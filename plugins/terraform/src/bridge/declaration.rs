@@ -193,27 +193,24 @@ async fn try_choice(
         session.validate_existing(&config).await?;
         session.plan_ignoring(object, config.clone(), &ignored).await
     };
-    let planned = planned.await;
-    if let Ok(planned) = &planned {
-        let names = altered(block, &object.state, &config, &planned.object.state);
-        if !names.is_empty() {
-            return Ok(TrialResult::Alters(names));
-        }
+    let planned = match planned.await {
+        Err(Failure::Rejected(problems)) => return Ok(TrialResult::Rejected(problems)),
+        other => other?,
+    };
+    let names = altered(block, &object.state, &config, &planned.object.state);
+    if !names.is_empty() {
+        return Ok(TrialResult::Alters(names));
     }
-    match planned {
-        // All else follows from a replacement.
-        Ok(planned) if !planned.replace_paths.is_empty() => Ok(TrialResult::Replaces(planned.replace_paths)),
-        Ok(planned) => {
-            let found = changes(block, &object.state, &planned.object.state, &SecretPatterns::default());
-            // Unknown outputs and respellings follow from the other changes, if there are any.
-            let rank = |found: &crate::value::changes::Change| (found.is_respelling, found.change.unknown);
-            let least = found.iter().map(rank).min();
-            let causes = found.into_iter().filter(|found| Some(rank(found)) == least);
-            Ok(TrialResult::Differs(causes.map(|found| found.change.path).collect()))
-        }
-        Err(Failure::Rejected(problems)) => Ok(TrialResult::Rejected(problems)),
-        Err(failure) => Err(failure),
+    // All else follows from a replacement.
+    if !planned.replace_paths.is_empty() {
+        return Ok(TrialResult::Replaces(planned.replace_paths));
     }
+    let found = changes(block, &object.state, &planned.object.state, &SecretPatterns::default());
+    // Unknown outputs and respellings follow from the other changes, if there are any.
+    let rank = |found: &crate::value::changes::Change| (found.is_respelling, found.change.unknown);
+    let least = found.iter().map(rank).min();
+    let causes = found.into_iter().filter(|found| Some(rank(found)) == least);
+    Ok(TrialResult::Differs(causes.map(|found| found.change.path).collect()))
 }
 
 /// An exception to the usual choice of the members to declare.

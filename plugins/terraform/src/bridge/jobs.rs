@@ -226,10 +226,12 @@ impl Bridge {
         let token = context.token.unwrap_or_else(random_token);
         let soon = Instant::now() + FIRST_WAIT;
         let latest = Instant::now() + self.0.options.limits.call();
-        let unsent = |message| failed(operation, Code::InvalidRequest, message);
         let receipts = match self.receipts() {
             Ok(receipts) => receipts,
-            Err(error) => return unsent(format!("cannot create a directory for receipts: {error}")),
+            Err(error) => {
+                let message = format!("cannot create a directory for receipts: {error}");
+                return failed(operation, Code::InvalidRequest, message);
+            }
         };
         // Get an empty receipt for this token, or answer from the receipt that an earlier call left.
         let receipt = loop {
@@ -262,15 +264,11 @@ impl Bridge {
                     return in_progress(operation, token);
                 }
                 Ok(ReceiptState::Running { .. }) => sleep(POLL_INTERVAL).await,
-                // An earlier attempt may have been sent.
-                Err(error) if context.attempt > 1 => {
-                    return failed(
-                        operation,
-                        Code::InternalFailure,
-                        unwritable(&receipts, &error).to_string(),
-                    );
+                Err(error) => {
+                    // An earlier attempt may have been sent.
+                    let code = if context.attempt > 1 { Code::InternalFailure } else { Code::InvalidRequest };
+                    return failed(operation, code, unwritable(&receipts, &error).to_string());
                 }
-                Err(error) => return unsent(unwritable(&receipts, &error).to_string()),
             }
         };
         let mut progress = self.spawn(token, context, receipts, receipt, change);
@@ -314,7 +312,7 @@ impl Bridge {
     /// Waits a while for the outcome of a change that answered `IN_PROGRESS`.
     pub(super) async fn poll(&self, request: &StatusRequest) -> ChangeOutcome {
         let operation = Operation::CheckStatus;
-        let unknown = |reason: &str| failed(operation, Code::InternalFailure, reason.to_owned());
+        let unknown = |reason: &str| failed(operation, Code::InternalFailure, reason);
         let (Ok(token), Ok(receipts)) = (request.request_id.parse(), self.receipts()) else {
             return unknown(NO_RECEIPT);
         };
@@ -332,7 +330,7 @@ impl Bridge {
                 Ok(ReceiptState::Unsent(_)) => failed(
                     operation,
                     Code::InvalidRequest,
-                    "Formwork stopped before it was sent; apply again".to_owned(),
+                    "Formwork stopped before it was sent; apply again",
                 ),
                 Ok(ReceiptState::Abandoned(start)) => {
                     self.recover(operation, token, &start, &request.resource_type, &request.target_config)
@@ -365,7 +363,7 @@ impl Bridge {
             let mut session = self.session(self.kind(type_name).ok()?, target_config).await.ok()?;
             claim_leftover(&mut session, start, &token.to_string(), message).await?
         };
-        leftover.await.unwrap_or_else(|| failed(operation, Code::InternalFailure, message.to_owned()))
+        leftover.await.unwrap_or_else(|| failed(operation, Code::InternalFailure, message))
     }
 }
 
