@@ -1,7 +1,7 @@
 //! Exports module calls: their blocks, their objects in the state, and the files of local modules.
 
 use super::installed::{Module, private_of, text_at};
-use super::paths::replace_in;
+use super::paths::apply_moves;
 use super::resources::unreadable;
 use super::syntax::{Body, Expression, quoted};
 use super::typed::TypedCode;
@@ -271,9 +271,7 @@ impl Writer<'_> {
             }
             let moves = call.moved_directories(&module);
             for instance in entry["instances"].as_array_mut().into_iter().flatten() {
-                for (from, to) in &moves {
-                    replace_in(&mut instance["attributes"], from, to);
-                }
+                apply_moves(&mut instance["attributes"], &moves);
                 self.follow_moved_directories(call.resource, &mut instance["attributes"]);
                 let own = instance["dependencies"].as_array().into_iter().flatten().filter_map(Json::as_str);
                 let all: BTreeSet<String> = own.map(str::to_owned).chain(outer.iter().cloned()).collect();
@@ -320,9 +318,7 @@ fn outputs(call: &Call<'_>, address: String, stored: &StoredCall) -> ExportedRes
             secret_outputs.insert(name.clone());
         }
         let mut value = output.value.clone();
-        for (from, to) in &moves {
-            replace_in(&mut value, from, to);
-        }
+        apply_moves(&mut value, &moves);
         let mut member = TypedCode::new(Expression::Code(String::new()), value).marked_if(is_declared);
         match &output.kind {
             Some(kind) if *kind != Type::Dynamic => member.kind.clone_from(kind),

@@ -56,26 +56,16 @@ impl Writer<'_> {
                 let is_secret = marks
                     .any(|mark| mark[0]["value"].as_str().is_some_and(|name| !attributes[name].is_null()));
                 for (name, value) in attributes.as_object().into_iter().flatten() {
-                    let Some(from) = value.as_str() else { continue };
-                    if !holds_path(name) {
-                        continue;
-                    }
+                    let Some(from) = value.as_str().filter(|_| holds_path(name)) else { continue };
                     let mut to = value.clone();
-                    for (old, new) in &moves {
-                        replace_in(&mut to, old, new);
-                    }
+                    apply_moves(&mut to, &moves);
                     let to = to.as_str().unwrap_or_default();
                     // `init` replaces the directories of the modules that it fetches.
                     if !to.trim_start_matches("./").starts_with(".terraform/") {
                         let is_needed = to == from && READ_BY_PLANS.contains(&name.as_str());
                         let is_archived = ARCHIVED.contains(&name.as_str());
-                        let copy = FileCopy {
-                            from: from.to_owned(),
-                            to: to.to_owned(),
-                            is_secret,
-                            is_needed,
-                            is_archived,
-                        };
+                        let (from, to) = (from.to_owned(), to.to_owned());
+                        let copy = FileCopy { from, to, is_secret, is_needed, is_archived };
                         self.copy(directory, copy);
                     } else if entry["mode"] == "managed"
                         && entry["type"].as_str().is_some_and(|kind| kind.starts_with("local_"))
@@ -122,9 +112,7 @@ impl Writer<'_> {
     /// Rewrites the `path.module` that a resource's attributes have from the outputs of modules.
     pub(super) fn follow_moved_directories(&self, resource: &SnapshotResource, attributes: &mut Json) {
         for written in resource.references.iter().filter_map(|position| self.written.get(position)) {
-            if let Some((from, to)) = &written.moved_directory {
-                replace_in(attributes, from, to);
-            }
+            apply_moves(attributes, written.moved_directory.as_slice());
         }
     }
 }
@@ -155,6 +143,13 @@ fn read_paths(code: &str) -> Vec<&str> {
     }
     paths.retain(|path| !path.contains("${"));
     paths
+}
+
+/// Replaces each former directory by its new one, in all strings of a value.
+pub(super) fn apply_moves(value: &mut Json, moves: &[(String, String)]) {
+    for (from, to) in moves {
+        replace_in(value, from, to);
+    }
 }
 
 /// Replaces a directory in all strings of a value.
