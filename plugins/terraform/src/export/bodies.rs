@@ -60,6 +60,8 @@ impl Writer<'_> {
             if declared.as_plain().is_some_and(Json::is_null) {
                 continue;
             }
+            let path = object.path.key(name.clone());
+            let stored = &object.stored[&**name];
             let attribute = object.block.attributes.get(&**name).filter(|attribute| attribute.is_settable());
             // In the older SDK, an attribute that is a list of objects may be written as blocks.
             let implied = match attribute {
@@ -67,29 +69,14 @@ impl Writer<'_> {
                 _ => None,
             };
             if let Some(nested) = implied.as_ref().or_else(|| object.block.blocks.get(&**name)) {
-                let declared = self.expand_leaf(
-                    owner,
-                    &object.path.key(name.clone()),
-                    declared,
-                    &object.stored[&**name],
-                );
+                let declared = self.expand_leaf(owner, &path, declared, stored);
                 for Element { header, path, declared, stored } in blocks(object, name, nested, &declared) {
-                    let inner = Object {
-                        block: &nested.block,
-                        declared: &declared,
-                        stored,
-                        path,
-                        has_attribute_blocks: object.has_attribute_blocks,
-                    };
+                    let inner = Object { block: &nested.block, declared: &declared, stored, path, ..*object };
                     body.blocks.push((header, self.body(owner, &inner, marks)));
                 }
             } else if let Some(attribute) = attribute {
-                let slot = Slot {
-                    path: object.path.key(name.clone()),
-                    kind: &attribute.value_type(),
-                    shape: Shape::Object(object.block).member(name),
-                    stored: &object.stored[&**name],
-                };
+                let shape = Shape::Object(object.block).member(name);
+                let slot = Slot { path, kind: &attribute.value_type(), shape, stored };
                 let written = self.value(owner, declared, &slot);
                 marks.extend(written.marks.iter().map(|mark| slot.path.join(mark)));
                 body.set(name, written.code);

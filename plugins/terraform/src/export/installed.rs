@@ -71,8 +71,7 @@ impl Catalog {
         {
             let Some(checksum) = text_at(&resource.declaration, "checksum") else { continue };
             if let Entry::Vacant(place) = catalog.modules.entry(checksum) {
-                let found = module(installations, place.key()).or_else(|| sent_module(stack, place.key()));
-                let module = found.ok_or_else(|| {
+                let module = module(stack, installations, place.key()).ok_or_else(|| {
                     format!(
                         "The module of `{}` is not installed in the version that was applied. Run `formwork module install`, \
                          and apply the stack.",
@@ -161,19 +160,21 @@ fn provider(directory: &std::path::Path, objects: &[&SnapshotObject]) -> Result<
     Ok(Provider { source: short(&address), version, namespace, block, types })
 }
 
+/// The module with this checksum: the installed one, or else the one that was sent to the server.
+pub(super) fn module(stack: &StackSnapshot, installations: &Installations, checksum: &str) -> Option<Module> {
+    installed_module(installations, checksum).or_else(|| {
+        let sent = stack.sent_code.get(checksum)?.expose();
+        let (manifest, package) = crate::module::packed::unpack(sent, checksum).ok()?;
+        Some(Module { manifest, package })
+    })
+}
+
 /// Loads the installed module with this checksum; `None` if it is missing or unreadable.
-pub(super) fn module(installations: &Installations, checksum: &str) -> Option<Module> {
+fn installed_module(installations: &Installations, checksum: &str) -> Option<Module> {
     if checksum.len() != 64 || !checksum.bytes().all(|digit| digit.is_ascii_hexdigit()) {
         return None;
     }
     let directory = installations.modules.join(checksum);
     let manifest = serde_json::from_slice(&std::fs::read(directory.join(MANIFEST_FILE)).ok()?).ok()?;
     Some(Module { manifest, package: Package::read(&directory.join(FILES), Links::Inside).ok()? })
-}
-
-/// Unpacks the module with this checksum, if it was sent to the server.
-pub(super) fn sent_module(stack: &StackSnapshot, checksum: &str) -> Option<Module> {
-    let (manifest, package) =
-        crate::module::packed::unpack(stack.sent_code.get(checksum)?.expose(), checksum).ok()?;
-    Some(Module { manifest, package })
 }

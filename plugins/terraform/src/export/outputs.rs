@@ -52,9 +52,7 @@ impl Writer<'_> {
         declared.for_each_leaf(&mut |_, leaf| {
             let DeclaredLeaf::Computed(computation) = leaf else { return };
             for operand in &computation.operands {
-                let is_exported =
-                    operand.resource.is_some_and(|position| self.written.contains_key(&position));
-                if !is_exported && operand.value.is_none() && !operand.name.is_empty() {
+                if !self.is_exported(operand) && operand.value.is_none() && !operand.name.is_empty() {
                     missing = Some(operand.name.clone());
                 }
             }

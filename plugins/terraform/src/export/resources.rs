@@ -44,16 +44,13 @@ impl Writer<'_> {
         }
 
         let stored = if is_data { data_values(object) } else { stored_state(object) };
-        let Some(mut stored) = stored else { return Err(unreadable(resource, "its state")) };
-        if object.type_name != resource.type_name {
-            return Err(unreadable(resource, "its state"));
-        }
+        let stored = stored.filter(|_| object.type_name == resource.type_name);
+        let mut stored = stored.ok_or_else(|| unreadable(resource, "its state"))?;
         self.follow_moved_directories(resource, &mut stored.state);
         let (value, kind) = concrete(&stored.state, &block.value_type());
         let mut owner = EnclosingBlock::new(&address, name, &resource.references);
-        let mut declared_marks = BTreeSet::new();
-        let mut body =
-            self.body(&mut owner, &Object::root(block, &resource.declaration, &value), &mut declared_marks);
+        let mut marks = BTreeSet::new();
+        let mut body = self.body(&mut owner, &Object::root(block, &resource.declaration, &value), &mut marks);
         body.leading.extend(self.configurations.argument(configuration, provider_type));
         let settings = lifecycle(resource, block, &value, &kind);
         if !settings.is_empty() && !is_data {
@@ -64,7 +61,6 @@ impl Writer<'_> {
         self.blocks.push(body.block(&format!("{keyword} {} {}", quoted(provider_type), quoted(name)), ""));
 
         // The state must list the same sensitive paths as Terraform derives from code and schema, or it plans a change.
-        let mut marks = declared_marks;
         schema_marks(block, &value, &Path::root(), &mut marks);
         let has_secrets = marks.iter().any(|mark| mark.get(&value).is_some_and(|part| !part.is_null()));
         self.copy_named_files(&owner, configuration, has_secrets);

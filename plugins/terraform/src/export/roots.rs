@@ -41,9 +41,7 @@ pub(super) fn add(
             ));
         }
         let checksum = text_at(&resource.declaration, "checksum").unwrap_or_default();
-        if let Some(module) =
-            installed::module(installations, &checksum).or_else(|| installed::sent_module(stack, &checksum))
-        {
+        if let Some(module) = installed::module(stack, installations, &checksum) {
             name_providers_for_both(&mut state, &module.manifest);
         }
         // The old backend accepts only a later serial of its lineage, and a read does not count one.

@@ -157,6 +157,11 @@ impl Writer<'_> {
         self.variables.declare(variable_for(owner, slot, value, true))
     }
 
+    /// Whether the resource of a reference has been written.
+    pub(super) fn is_exported(&self, reference: &Reference) -> bool {
+        reference.resource.is_some_and(|position| self.written.contains_key(&position))
+    }
+
     /// The code of a computation; `None` if it has none.
     fn computed(
         &mut self,
@@ -168,12 +173,9 @@ impl Writer<'_> {
         let is_reference = matches!(term, Term::Operand(_));
         let mut codes: Vec<Option<TypedCode>> =
             operands.iter().map(|operand| self.referred(operand, is_reference)).collect();
-        let is_exported = |operand: &Reference| {
-            operand.resource.is_some_and(|position| self.written.contains_key(&position))
-        };
         // The operands that refer to something outside the export, and so need variables.
         let foreign: Vec<usize> =
-            (0..operands.len()).filter(|position| !is_exported(&operands[*position])).collect();
+            (0..operands.len()).filter(|position| !self.is_exported(&operands[*position])).collect();
         // Try the translation with empty code for those operands first, so that a failure declares no variable.
         let mut values = Vec::new();
         for position in &foreign {

@@ -10,7 +10,7 @@ use formwork_core_model::has_mask;
 use formwork_core_model::report::is_unknown;
 use formwork_model::Json;
 use serde_json::{Map, json};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 const FORMAT_VERSION: &str = "1.2";
 /// The parts of Terraform's document that are never written.
@@ -121,10 +121,8 @@ fn withheld(objects: &[Json], outputs: &Map<String, Json>) -> Json {
     let mut by_address = Map::new();
     for object in objects {
         let sides = ["before", "after"].into_iter().filter_map(|side| object["change"][side].as_object());
-        let mut names: Vec<&String> =
+        let names: BTreeSet<&String> =
             sides.flatten().filter(|(_, value)| has_mask(value)).map(|(name, _)| name).collect();
-        names.sort();
-        names.dedup();
         if !names.is_empty() {
             by_address.insert(object["address"].as_str().unwrap_or_default().to_owned(), json!(names));
         }
