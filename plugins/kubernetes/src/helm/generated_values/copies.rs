@@ -19,9 +19,9 @@ const DIGITS: usize = 12;
 pub(crate) const IN_YAML: char = 'Y';
 /// The functions that print a mark in place of their result: that start, this name, and their argument in base64.
 const DEFERRED: [&str; 4] = ["Sha256", "Sha1", "Query", "Trunc"];
-/// The start of the mark of a hash or a key, whose pattern is made from it.
-const GENERATED_MARK: &str = "FWMARK";
-const MARK_END: &str = "FWEND";
+/// The texts around the JSON with which `placeholders.tpl` describes a key, a certificate or a hash. Every mark has that end.
+pub(super) const MARK_START: &str = "FWMARK";
+pub(super) const MARK_END: &str = "FWEND";
 /// The characters that Go's `urlquery` escapes.
 const QUERY: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 
@@ -312,8 +312,8 @@ fn within(word: &str, replace: Replace<'_>) -> Option<Vec<u8>> {
 
 /// The length of the mark that begins a text, and the result of its function.
 fn of_mark(text: &str, replace: Replace<'_>) -> Option<(usize, Vec<u8>)> {
-    let (name, rest) = if let Some(rest) = text.strip_prefix(GENERATED_MARK) {
-        (GENERATED_MARK, rest)
+    let (name, rest) = if let Some(rest) = text.strip_prefix(MARK_START) {
+        (MARK_START, rest)
     } else {
         let named = text.strip_prefix(PREFIX)?.trim_start_matches(IN_YAML);
         DEFERRED.into_iter().find_map(|name| Some((name, named.strip_prefix(name)?)))?

@@ -4,7 +4,7 @@
 //! therefore depends on everything that the field depends on, but not on randomness or the clock. Patterns hold
 //! secrets, and so have no `Debug`.
 
-use super::copies::{Replace, placeholders_in, replaced};
+use super::copies::{MARK_END, MARK_START, Replace, placeholders_in, replaced};
 use super::pem::CertificateSubject;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -13,9 +13,6 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::collections::HashSet;
 
-/// The texts around the JSON with which `placeholders.tpl` describes a key, a certificate or a hash.
-const MARK_START: &str = "FWMARK";
-const MARK_END: &str = "FWEND";
 /// The start of a hash of `bcrypt`, its cost, and the length of the salt and the digest that follow.
 const HASH_START: &str = "$2a$10$";
 const HASH_COST: u32 = 10;
