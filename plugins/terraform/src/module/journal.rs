@@ -121,15 +121,12 @@ impl Journal {
     /// Resets the tally to zero changes. Unless the program `is_running`, the tally also says that it has ended.
     pub(super) fn reset_tally(&self, id: &NativeId, is_running: bool) -> Result<(), Failure> {
         let content = if is_running { "" } else { "\n" };
-        formwork_files::write(&self.tally(id), content.as_bytes(), Mode::Private, Flush::ContentsAndName)
-            .map_err(|error| self.unusable(&error))
+        self.replace(&self.tally(id), content, Flush::ContentsAndName)
     }
 
     /// Asks the process that has a run to stop it. That is another one if the run has outlived its host.
     pub(super) fn request_stop(&self, id: &NativeId, run: &str, is_graceful: bool) -> Result<(), Failure> {
-        let content = format!("{run} {is_graceful}");
-        formwork_files::write(&self.path(id, "stop"), content.as_bytes(), Mode::Private, Flush::Nothing)
-            .map_err(|error| self.unusable(&error))
+        self.replace(&self.path(id, "stop"), &format!("{run} {is_graceful}"), Flush::Nothing)
     }
 
     /// Whether the request to stop a run is graceful; `None` if there is none.
@@ -139,16 +136,14 @@ impl Journal {
 
     /// Encrypts a call's record, and replaces its file durably.
     pub(super) fn write(&self, id: &NativeId, record: &Record) -> Result<(), Failure> {
-        let written = serde_json::to_vec(record).map_err(io::Error::from).and_then(|plain| {
-            let sealed = self.key.seal(id.as_str().as_bytes(), &plain);
-            formwork_files::write(
-                &self.path(id, "run"),
-                sealed.as_str().as_bytes(),
-                Mode::Private,
-                Flush::ContentsAndName,
-            )
-        });
-        written.map_err(|error| self.unusable(&error))
+        let plain = serde_json::to_vec(record).map_err(|error| self.unusable(&error.into()))?;
+        let sealed = self.key.seal(id.as_str().as_bytes(), &plain);
+        self.replace(&self.path(id, "run"), sealed.as_str(), Flush::ContentsAndName)
+    }
+
+    fn replace(&self, path: &Path, content: &str, flush: Flush) -> Result<(), Failure> {
+        formwork_files::write(path, content.as_bytes(), Mode::Private, flush)
+            .map_err(|error| self.unusable(&error))
     }
 
     /// Removes the record of a run whose outcome is in the store.
