@@ -10,7 +10,7 @@ use super::changes::Change;
 use super::instances::{self, Instance, InstanceMove, parsed};
 use super::on_destroy::OnDestroy;
 use super::parcel::{Origin, Parcel, PlainResource};
-use super::providers::{ConfiguredProvider, Providers, key, short};
+use super::providers::{ConfiguredProvider, Providers, key_of, short};
 use super::proxy::Sharing;
 use super::root::working_directory;
 use super::runner::{ResolvedCall, Runner};
@@ -311,7 +311,7 @@ impl Runner {
                 continue;
             }
             let provider = short(&config.source);
-            let name = key(&provider, config.alias.as_deref());
+            let name = key_of(&config);
             if !chosen.contains_key(&name) {
                 let mut candidates: Vec<&ConfiguredProvider> =
                     targets.iter().filter(|target| target.provider.short() == provider).collect();
@@ -399,7 +399,7 @@ fn contained(secrets: &Secrets, objects: &BTreeMap<String, Json>) -> Vec<String>
 
 /// The name of an object's provider configuration, as a call's places have it.
 fn configuration_name(instance: &Instance) -> Option<String> {
-    instance.provider_config().map(|config| key(&short(&config.source), config.alias.as_deref()))
+    instance.provider_config().as_ref().map(key_of)
 }
 
 /// The checksum of a provider configuration's settings.
@@ -412,8 +412,7 @@ fn keep_places(parcel: &Parcel, stored: &mut CallState) -> Result<(), Failure> {
     let configs = stored.provider_configs();
     for name in parcel.instances.iter().filter_map(configuration_name) {
         let Some(place) = parcel.places.get(&name) else { continue };
-        let is_used =
-            configs.iter().any(|config| key(&short(&config.source), config.alias.as_deref()) == name);
+        let is_used = configs.iter().any(|config| key_of(config) == name);
         if let Some(own) = stored.places.get(&name).filter(|own| is_used && *own != place) {
             return Err(Failure::rejected(format!(
                 "the object is in `{place}`, and the other call's objects of `{name}` are in `{own}`"

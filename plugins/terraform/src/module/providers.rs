@@ -11,6 +11,7 @@ use crate::naming::TypeKind;
 use crate::options::{Limits, ModuleLimits, Options};
 use crate::schema::Block;
 use crate::secrets::Secrets;
+use crate::state_file::ProviderConfig;
 use formwork_core_model::reserved::{CODE, CONFINED, PROVIDERS};
 use formwork_model::{Json, Secret};
 use formwork_plugin::{HostPaths, ResourcePlugin as _, Scope};
@@ -211,6 +212,11 @@ impl ConfiguredProvider {
 /// The name of a provider's configuration: `hashicorp/aws` or `hashicorp/aws.replica`.
 pub(super) fn key(short: &str, alias: Option<&str>) -> String {
     alias.map_or_else(|| short.to_owned(), |alias| format!("{short}.{alias}"))
+}
+
+/// The [`key`] of the configuration that an object of a state has.
+pub(super) fn key_of(config: &ProviderConfig) -> String {
+    key(&short(&config.source), config.alias.as_deref())
 }
 
 /// The installed providers, each opened when it is first needed, with a choice among their versions.

@@ -14,7 +14,7 @@ use super::on_destroy::OnDestroy;
 use super::outside;
 use super::parts::Part;
 use super::program::{Invocation, Program, Report};
-use super::providers::{ConfiguredProvider, OfferedProvider, Providers, key, short};
+use super::providers::{ConfiguredProvider, OfferedProvider, Providers, key_of};
 use super::proxy::{Lifetime, Proxies, Sharing};
 use super::read_arguments::{self, Exchange};
 use super::reads::{Reads, Recorder};
@@ -363,11 +363,7 @@ impl Runner {
         let mut targets = self.0.providers.configured(config.expose(), &self.0.directory)?;
         let providers = self.0.providers.for_target(config.expose());
         super::versions::record_versions(&mut stored, &providers, &targets)?;
-        let used: Vec<String> = stored
-            .provider_configs()
-            .iter()
-            .map(|config| key(&short(&config.source), config.alias.as_deref()))
-            .collect();
+        let used: Vec<String> = stored.provider_configs().iter().map(key_of).collect();
         let mut places = BTreeMap::new();
         let caller = sharing.caller(self.journal()?.directory());
         // The engine checks the scope of the first provider, which is that of the target. The others are checked here.
@@ -766,7 +762,7 @@ impl Runner {
             let named = resource.get("provider").and_then(Json::as_str).and_then(ProviderConfig::parse);
             let named = named.ok_or_else(|| Failure::rejected("one of its objects has no provider"))?;
             // The old root module may have passed one of its aliases as the module's default.
-            let own = key(&short(&named.source), named.alias.as_deref());
+            let own = key_of(&named);
             let is_configured = resolved.targets.iter().any(|target| target.key() == own);
             let alias = if is_configured { named.alias } else { None };
             let alias = alias.map_or_default(|alias| format!(".{alias}"));
