@@ -1,6 +1,7 @@
 //! Recognises a module's plan that changes nothing (an idle plan). The state has all that `show` would print for
 //! such a plan, which saves a run.
 
+use super::instances::address_from_root;
 use formwork_model::Json;
 use serde_json::{Map, json};
 
@@ -35,16 +36,12 @@ impl PlanActivity {
 /// The plan that keeps a state as it is, in the form of `show -json`.
 pub(super) fn plan_of(state: &Json) -> Json {
     let mut objects = Vec::new();
-    for resource in
-        state["resources"].as_array().into_iter().flatten().filter(|resource| resource["mode"] == "managed")
-    {
-        let address =
-            ["module", "type", "name"].map(|key| resource[key].as_str().unwrap_or_default()).join(".");
-        let instances = resource["instances"].as_array().into_iter().flatten();
-        objects
-            .extend(instances.map(
-                |instance| json!({ "address": address, "change": { "after": instance["attributes"] } }),
-            ));
+    let resources = state["resources"].as_array().into_iter().flatten();
+    for resource in resources.filter(|resource| resource["mode"] == "managed") {
+        let address = address_from_root(resource);
+        for instance in resource["instances"].as_array().into_iter().flatten() {
+            objects.push(json!({ "address": address, "change": { "after": instance["attributes"] } }));
+        }
     }
     let outputs = state["outputs"].as_object().into_iter().flatten();
     let outputs: Map<String, Json> =

@@ -40,8 +40,12 @@ pub(super) fn resource_address(resource: &Json) -> Option<ObjectAddress> {
     if resource["mode"] != "managed" {
         return None;
     }
-    let parts = ["module", "type", "name"].map(|key| resource[key].as_str().unwrap_or_default());
-    ObjectAddress::parse(inner_address(&parts.join(".")))
+    ObjectAddress::parse(inner_address(&address_from_root(resource)))
+}
+
+/// The address of a state's resource as the root module has it, without its mode.
+pub(super) fn address_from_root(resource: &Json) -> String {
+    ["module", "type", "name"].map(|key| resource[key].as_str().unwrap_or_default()).join(".")
 }
 
 /// The address of one element of a resource's `instances`, with its key and any deposed key.

@@ -3,6 +3,7 @@
 //! The plan of a destroy does not run the program, so a read reports them.
 
 use super::inner_address;
+use super::instances::address_from_root;
 use super::outside::is_in_name;
 use super::root::Module;
 use crate::state_file::without_keys;
@@ -116,9 +117,8 @@ impl OnDestroy {
             _ => return (state.to_owned(), SetAside::default()),
         };
         let (kept, others) = std::mem::take(resources).into_iter().partition(|resource: &Json| {
-            let address = ["module", "type", "name"].map(|key| resource[key].as_str().unwrap_or_default());
-            resource["mode"] == "managed"
-                && self.kept.contains(&without_keys(inner_address(&address.join("."))))
+            let address = address_from_root(resource);
+            resource["mode"] == "managed" && self.kept.contains(&without_keys(inner_address(&address)))
         });
         *resources = others;
         (document.to_string(), SetAside(kept))

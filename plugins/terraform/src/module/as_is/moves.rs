@@ -3,7 +3,7 @@
 
 use crate::failure::Failure;
 use crate::module::CALL;
-use crate::module::instances::Instance;
+use crate::module::instances::{Instance, address_from_root};
 use crate::module::providers::{ConfiguredProvider, short};
 use crate::state_file::{ProviderConfig, without_keys};
 use formwork_model::Json;
@@ -17,9 +17,7 @@ pub(in crate::module) fn enter(instance: &mut Instance, state: &Json, to: &str) 
     let candidates = state["resources"].as_array().into_iter().flatten().filter_map(|resource| {
         let provider = resource["provider"].as_str()?;
         let config = ProviderConfig::parse(provider)?;
-        let address =
-            ["module", "type", "name"].map(|key| resource[key].as_str().unwrap_or_default()).join(".");
-        let rank = (without_keys(&address) != destination, config.alias.is_some());
+        let rank = (without_keys(&address_from_root(resource)) != destination, config.alias.is_some());
         (config.module.is_empty() && short(&config.source) == short(&own.source)).then_some((rank, provider))
     });
     instance.provider = match candidates.min() {
