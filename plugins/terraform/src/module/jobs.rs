@@ -587,12 +587,8 @@ impl Runner {
             }
             let has_news =
                 record.stored.saves > ticket.saves || self.0.jobs.logs.lock().contains_key(&ticket.run);
-            if record.outcome.is_none()
-                && (has_news && began.elapsed() >= SHORTEST_POLL || Instant::now() >= until)
-            {
-                return Ok(in_progress(id, &record));
-            }
-            if Instant::now() >= until + STATUS_WAIT {
+            let is_due = has_news && began.elapsed() >= SHORTEST_POLL || Instant::now() >= until;
+            if record.outcome.is_none() && is_due || Instant::now() >= until + STATUS_WAIT {
                 return Ok(in_progress(id, &record));
             }
             sleep(POLL_INTERVAL).await;

@@ -55,6 +55,11 @@ fn id_for(origin: &str) -> NativeId {
     NativeId::new(format!("module-{}", &sha256_hex(origin.as_bytes())[..24]))
 }
 
+/// The change that hands the host a value under a reserved name.
+fn for_host(name: &str, value: Json) -> PropertyChange {
+    PropertyChange::new(Path::of([name]), None, Some(value))
+}
+
 /// The change that hands the host the new values of secret outputs, with their marks, as far as a plan knows them.
 fn secret_outputs(stored: &CallState, planned: &ModulePlan) -> Option<PropertyChange> {
     let mut found = serde_json::Map::new();
@@ -65,7 +70,7 @@ fn secret_outputs(stored: &CallState, planned: &ModulePlan) -> Option<PropertyCh
             found.insert(name.clone(), entry);
         }
     }
-    (!found.is_empty()).then(|| PropertyChange::new(Path::of([SECRET_MARKS]), None, Some(found.into())))
+    (!found.is_empty()).then(|| for_host(SECRET_MARKS, found.into()))
 }
 
 impl Runner {
@@ -115,7 +120,7 @@ impl Runner {
         let values = opinion.changes.iter().flat_map(|change| change.before.iter().chain(&change.after));
         let public = public_texts(&planned.secrets, values);
         if !public.is_empty() && context.operation.is_none() {
-            opinion.changes.push(PropertyChange::new(Path::of([PUBLIC_TEXTS]), None, Some(public.into())));
+            opinion.changes.push(for_host(PUBLIC_TEXTS, public.into()));
         }
         // A read alone is no reason for a run: that of a `check` block is in every plan.
         if !all.is_empty() && context.operation.is_none() {
@@ -128,17 +133,10 @@ impl Runner {
                 let module = self.module(&resolved, &declared)?.read_by(host)?;
                 opinion.changes.extend(resolved.stored.code_change(&module, &declared, &self.0.providers));
             }
-        }
-        // An operation has the reads already.
-        if let Some(reads) = &planned.reads
-            && !all.is_empty()
-            && context.operation.is_none()
-        {
-            opinion.changes.push(PropertyChange::new(
-                Path::of([READS]),
-                None,
-                Some(serde_json::json!(reads)),
-            ));
+            // An operation has the reads already.
+            opinion
+                .changes
+                .extend(planned.reads.as_ref().map(|reads| for_host(READS, serde_json::json!(reads))));
         }
         if request.native_id.is_some() && !is_idle && context.operation.is_none() {
             opinion.changes.extend(secret_outputs(&resolved.stored, &planned));
@@ -452,10 +450,8 @@ impl ResourcePlugin for Runner {
                 (id, self.adopt(instance, &request.target_config, sharing).await?)
             }
             _ => {
-                return Err(Failure::rejected(
-                    "a call has no id to import; use `formwork import terraform --source`",
-                )
-                .into());
+                let message = "a call has no id to import; use `formwork import terraform --source`";
+                return Err(Failure::rejected(message).into());
             }
         };
         Ok(found.map(|(stored, warnings)| {

@@ -297,13 +297,10 @@ impl Runner {
     /// A call's properties, with the mark by which a plan may skip it if its module is self-contained, and with the effects of
     /// its destroy.
     pub(super) fn marked(&self, stored: &CallState, mut properties: Json) -> Json {
-        if stored.partial_run.is_none()
-            && self.traits(stored, None).is_some_and(|traits| traits.is_self_contained)
-        {
-            properties[SELF_CONTAINED] = true.into();
-        }
         if stored.partial_run.is_some() {
             properties[PARTLY_APPLIED] = true.into();
+        } else if self.traits(stored, None).is_some_and(|traits| traits.is_self_contained) {
+            properties[SELF_CONTAINED] = true.into();
         }
         if let Some(serial) = stored.imported_serial {
             properties[IMPORTED_SERIAL] = serial.into();
