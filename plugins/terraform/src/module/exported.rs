@@ -60,11 +60,7 @@ impl StoredCall {
         for resource in &mut resources {
             readdress(&mut resource["module"], address);
             for instance in resource["instances"].as_array_mut().into_iter().flatten() {
-                for dependency in
-                    instance.get_mut("dependencies").and_then(Json::as_array_mut).into_iter().flatten()
-                {
-                    readdress(dependency, address);
-                }
+                addresses::elements(instance, "/dependencies").for_each(|name| readdress(name, address));
             }
         }
         Some(Self {

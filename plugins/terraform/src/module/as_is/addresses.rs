@@ -101,7 +101,10 @@ fn dependencies(resource: &mut Json) -> impl Iterator<Item = &mut Json> {
 }
 
 /// The elements of the list at a JSON pointer, if there is one.
-pub(super) fn elements<'j>(document: &'j mut Json, pointer: &str) -> std::slice::IterMut<'j, Json> {
+pub(in crate::module) fn elements<'j>(
+    document: &'j mut Json,
+    pointer: &str,
+) -> std::slice::IterMut<'j, Json> {
     document.pointer_mut(pointer).and_then(Json::as_array_mut).map_or_default(|items| items.iter_mut())
 }
 

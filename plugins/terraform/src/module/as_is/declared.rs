@@ -134,9 +134,8 @@ impl Runner {
             }
         }
         if !taken.is_empty() {
-            let listed =
-                call.properties[EPHEMERAL_INPUTS].as_array().into_iter().flatten().filter_map(Json::as_str);
-            let names: BTreeSet<String> = listed.chain(taken.names()).map(str::to_owned).collect();
+            let names: BTreeSet<String> =
+                listed_ephemeral(&call).chain(taken.names()).map(str::to_owned).collect();
             call.properties[EPHEMERAL_INPUTS] = names.into_iter().collect();
             resolved.ephemeral.push(taken);
         }

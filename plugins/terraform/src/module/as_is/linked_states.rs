@@ -12,6 +12,7 @@ use formwork_core_model::group::LINKED_STATES;
 use formwork_hcl::{Configuration, REMOTE_STATE, StateConfig, TopLevelBlock, literal, locating_settings};
 use formwork_model::{Json, Path, Segment};
 use serde_json::{Map, json};
+use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
 /// The override file. Its name makes the program read it after the user's own.
@@ -116,17 +117,15 @@ fn reads_in(state: &Json) -> impl Iterator<Item = &Json> {
 
 /// The paths of the links' values that a plan compares. The types only follow the outputs.
 pub(in crate::module) fn compared_paths(calls: [&Call; 2]) -> Vec<Path> {
-    let mut paths = Vec::new();
+    let mut paths = BTreeSet::new();
     for (stack, link) in calls.iter().filter_map(|call| call.properties[LINKED_STATES].as_object()).flatten()
     {
         let own = Path::of([LINKED_STATES, stack.as_str()]);
         let names = link[OUTPUTS].as_object().into_iter().flat_map(Map::keys);
         paths.extend(names.map(|name| own.key(OUTPUTS).key(name.as_str())));
-        paths.push(own.key(SPELLINGS));
+        paths.insert(own.key(SPELLINGS));
     }
-    paths.sort();
-    paths.dedup();
-    paths
+    paths.into_iter().collect()
 }
 
 /// The types of a root's outputs that their values do not show, such as sets. That of a secret object would name its keys.
@@ -149,9 +148,8 @@ pub(in crate::module) fn output_types(stored: &CallState) -> Map<String, Json> {
 /// Whether a value can have a type without being converted.
 fn has_type(value: &Json, kind: &Json) -> bool {
     let Ok(kind) = Type::from_json(kind) else { return false };
-    state_json::decode(value, &kind)
-        .is_ok_and(|read| formwork_model::same(&state_json::encode(&read, &kind), value))
-        || matches!(kind, Type::Set(_)) && state_json::decode(value, &kind).is_ok()
+    let Ok(read) = state_json::decode(value, &kind) else { return false };
+    matches!(kind, Type::Set(_)) || formwork_model::same(&state_json::encode(&read, &kind), value)
 }
 
 /// The override file of a module; empty if it reads no state.

@@ -150,9 +150,7 @@ impl Upstreams {
     pub(super) async fn end_all(all: &[Arc<Self>]) {
         let mut endings = Vec::new();
         for upstreams in all {
-            for upstream in upstreams.in_use.lock().drain(..) {
-                endings.push(upstream.end());
-            }
+            endings.extend(upstreams.in_use.lock().drain(..).map(Upstream::end));
         }
         join_all(endings).await;
     }
