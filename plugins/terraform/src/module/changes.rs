@@ -5,7 +5,7 @@ use super::call::{Call, INPUTS, ROOT_INPUTS};
 use super::inner_address;
 use super::parts::{MarkedValue, Part};
 use super::root::VALUE;
-use super::secrecy::{Secrecy, has_unknown_secret, is_as_shown, marks_at, masked};
+use super::secrecy::{Secrecy, has_unknown_secret, is_as_shown, marks_at, marks_of, masked};
 use super::stored::{Output, with_deposed};
 use crate::failure::Failure;
 use crate::json::is_blank;
@@ -185,10 +185,7 @@ pub(super) fn of_objects(
             Values { before: &change["before"], after: &change["after"], unknown: &change["after_unknown"] };
         for name in keys([all.before, all.after, all.unknown]) {
             let values = all.below(name);
-            // The `output` of `terraform_data` is a copy of its `input`, without the sensitive marks.
-            let marked = if text("type") == "terraform_data" && name == "output" { "input" } else { name };
-            let marks = ["before_sensitive", "after_sensitive"].map(|side| marks_at(&change[side], marked));
-            let secrecy = Secrecy { secrets, block: block.as_deref(), name, marks };
+            let secrecy = Secrecy { secrets, block: block.as_deref(), name, marks: marks_of(planned, name) };
             add_attribute(path.key(name), values, secrecy.redact(values.sides()).each_ref(), &mut found);
         }
         let forcing: Vec<Json> =

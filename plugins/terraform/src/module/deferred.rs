@@ -4,7 +4,7 @@
 use super::changes::keys;
 use super::inner_address;
 use super::parts::{MarkedValue, Part};
-use super::stored::{contains_secret, for_each_sensitive};
+use super::stored::{contains_secret, has_sensitive};
 use crate::json::is_blank;
 use crate::schema::Block;
 use crate::secrets::Secrets;
@@ -46,9 +46,7 @@ pub(super) fn of_plan(
             if !argument.is_set() {
                 continue;
             }
-            let mut is_secret = *all.sensitive == true;
-            for_each_sensitive(block.as_ref(), name, argument.value, &mut |_| is_secret = true);
-            if is_secret {
+            if *all.sensitive == true || has_sensitive(block.as_ref(), name, argument.value) {
                 parts.push(Part::secret(path.key(name)));
             } else {
                 argument.split(path.key(name), &mut parts);

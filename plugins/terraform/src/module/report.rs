@@ -4,7 +4,7 @@
 use super::call::Call;
 use super::root::{PENDING, VALUE};
 use super::runner::{ModulePlan, ResolvedCall, Runner, SHOW};
-use super::secrecy::{Secrecy, marks_at};
+use super::secrecy::{Secrecy, marks_of};
 use super::stored::public_texts;
 use super::workspace::Workspace;
 use super::{CALL, clear_text, inner_address};
@@ -161,10 +161,7 @@ impl ReportInputs<'_> {
     fn mask_as_planned(&self, object: &Json, block: Option<&Block>, masked: &mut Json) {
         let change = &object["change"];
         for name in super::changes::keys([&change["before"], &change["after"]]) {
-            // The `output` of `terraform_data` is a copy of its `input`, without the sensitive marks.
-            let marked = if object["type"] == "terraform_data" && name == "output" { "input" } else { name };
-            let marks = ["before_sensitive", "after_sensitive"].map(|side| marks_at(&change[side], marked));
-            let secrecy = Secrecy { secrets: self.secrets, block, name, marks };
+            let secrecy = Secrecy { secrets: self.secrets, block, name, marks: marks_of(object, name) };
             let found = secrecy.redact([&change["before"][name], &change["after"][name]]);
             for (side, marks) in ["before", "after"].into_iter().zip(&found) {
                 if let Some(value) = masked[side].get_mut(name) {

@@ -3,7 +3,7 @@
 use super::changes::Change;
 use super::instances::{addresses, not_found, parsed};
 use super::providers::Providers;
-use super::stored::{CallState, contains_secret, for_each_sensitive};
+use super::stored::{CallState, contains_secret, has_sensitive};
 use super::{CALL, inner_address};
 use crate::failure::Failure;
 use crate::json::is_blank;
@@ -209,11 +209,10 @@ fn public_attributes(planned: &Json, secrets: &Secrets, providers: &Providers) -
     let block = providers.block_of(text("provider_name"), text("type"));
     let change = &planned["change"];
     let is_public = |(name, value): &(&String, &Json)| {
-        let mut is_secret = contains_secret(secrets, value);
+        let mut is_secret = contains_secret(secrets, value) || has_sensitive(block.as_deref(), name, value);
         for marks in [&change["before_sensitive"], &change["after_sensitive"]] {
             is_secret |= *marks == true || super::changes::has_any_mark(&marks[name.as_str()]);
         }
-        for_each_sensitive(block.as_deref(), name, value, &mut |_| is_secret = true);
         !is_secret && !is_blank(value)
     };
     let all = change["before"].as_object().into_iter().flatten();

@@ -49,6 +49,13 @@ impl Secrecy<'_> {
     }
 }
 
+/// The program's marks of an attribute of an element of `resource_changes`, before and after its change.
+pub(super) fn marks_of<'p>(planned: &'p Json, name: &str) -> [&'p Json; 2] {
+    // The `output` of `terraform_data` is a copy of its `input`, without the sensitive marks.
+    let marked = if planned["type"] == "terraform_data" && name == "output" { "input" } else { name };
+    ["before_sensitive", "after_sensitive"].map(|side| marks_at(&planned["change"][side], marked))
+}
+
 /// The marks at a key or an index. A mark covers everything below it.
 pub(super) fn marks_at(marks: &Json, index: impl serde_json::value::Index) -> &Json {
     if *marks == true { marks } else { &marks[index] }

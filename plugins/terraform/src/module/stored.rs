@@ -348,10 +348,9 @@ impl CallState {
             let Some(sent) = sent.and_then(|all| all.first()?.as_object()) else { continue };
             let mut public = Map::new();
             for (name, value) in sent.iter().filter(|(_, value)| !is_blank(value)) {
-                let mut is_secret =
-                    source.marked(name, value).next().is_some() || contains_secret(secrets, value);
-                for_each_sensitive(Some(block), name, value, &mut |_| is_secret = true);
-                if !is_secret {
+                let is_marked = source.marked(name, value).next().is_some();
+                if !(is_marked || contains_secret(secrets, value) || has_sensitive(Some(block), name, value))
+                {
                     public.insert(name.clone(), value.clone());
                 }
             }
@@ -377,13 +376,8 @@ impl CallState {
         for object in objects(&document) {
             let block = object.block(providers);
             for (name, value) in object.attributes() {
-                let mut is_by_schema = false;
-                for_each_sensitive(block.as_deref(), name, value, &mut |_| is_by_schema = true);
-                if is_by_schema {
-                    continue;
-                }
-                for marked in object.marked(name, value) {
-                    secrets.add_texts(marked);
+                if !has_sensitive(block.as_deref(), name, value) {
+                    object.marked(name, value).for_each(|marked| secrets.add_texts(marked));
                 }
             }
         }
@@ -614,6 +608,13 @@ pub(super) fn for_each_sensitive(
     if let Some(block) = block {
         descend(Shape::Object(block).member(name), value, visit);
     }
+}
+
+/// Whether its schema marks any part of an attribute's value as sensitive.
+pub(super) fn has_sensitive(block: Option<&Block>, name: &str, value: &Json) -> bool {
+    let mut is_found = false;
+    for_each_sensitive(block, name, value, &mut |_| is_found = true);
+    is_found
 }
 
 /// Whether a value has one of the secrets in it.
