@@ -96,10 +96,7 @@ fn explained(name: &str, stderr: &str) -> HelmError {
     let is_question = |line: &&str| Inspection::reported(line).is_some();
     let reason = reason.lines().find(is_question).unwrap_or(reason);
     let lines = reason.lines().filter(|line| !line.trim().is_empty() && !line.starts_with("Use --debug"));
-    let error = HelmError::from(format!(
-        "{name} failed: {}",
-        lines.take(MAX_ERROR_LINES).collect::<Vec<_>>().join("\n")
-    ));
+    let message = format!("{name} failed: {}", lines.take(MAX_ERROR_LINES).collect::<Vec<_>>().join("\n"));
     let hints = [
         ("missing in charts/ directory", "run `helm dependency build` on the chart"),
         ("HTTP response to HTTPS client", "for a registry without TLS, set `plainHttp = true`"),
@@ -112,11 +109,8 @@ fn explained(name: &str, stderr: &str) -> HelmError {
             "to render it for another version than the cluster's, or without a cluster, set `kubeVersion`",
         ),
     ];
-    hints
-        .into_iter()
-        .find(|(words, _)| reason.contains(words))
-        .into_iter()
-        .fold(error, |error, (_, hint)| error.hint(hint))
+    let hint = hints.into_iter().find(|(words, _)| reason.contains(words));
+    HelmError { hint: hint.map(|(_, hint)| hint.to_owned()), ..message.into() }
 }
 
 /// The reader of a chart's renderings. Most of their documents are the same, and each is parsed once. It has no

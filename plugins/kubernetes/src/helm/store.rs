@@ -108,13 +108,10 @@ impl Store {
             arguments.push("--plain-http".into());
         }
         // A registry has no index to look a name up in.
-        match remote.repository.as_ref().filter(|url| !url.starts_with("oci://")) {
-            Some(url) => {
-                arguments
-                    .extend([format!("--repo={url}"), "--".into(), remote.chart.clone()].map(Into::into));
-            }
-            None => arguments.extend(["--".into(), remote.address().into()]),
-        }
+        let indexed = remote.repository.as_ref().filter(|url| !url.starts_with("oci://"));
+        arguments.extend(indexed.map(|url| OsString::from(format!("--repo={url}"))));
+        let chart = if indexed.is_some() { remote.chart.clone() } else { remote.address() };
+        arguments.extend([OsString::from("--"), chart.into()]);
         self.helm.run(&arguments, None)?;
         let file = fs::read_dir(scratch.path()).map_err(failed)?.flatten().next();
         let file = file.ok_or_else(|| "`helm pull` wrote no archive".to_owned())?.path();

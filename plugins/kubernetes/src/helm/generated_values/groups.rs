@@ -73,10 +73,8 @@ pub(super) fn groups(fields: &[Field], values: &[String], are_of_pods: &[bool]) 
             let low = groups[earlier].min(groups[later]);
             let high = groups[earlier].max(groups[later]);
             if low != high && (own.depend_on(other) || other.depend_on(own)) {
-                for group in &mut groups {
-                    if *group == high {
-                        *group = low;
-                    }
+                for group in groups.iter_mut().filter(|group| **group == high) {
+                    *group = low;
                 }
             }
         }

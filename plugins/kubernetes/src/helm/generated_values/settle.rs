@@ -207,13 +207,10 @@ impl Known {
 /// Whether two entries are of one object, and their paths differ only in positions.
 fn is_in_same_list(own: &Entry, other: &Entry) -> bool {
     let is_position = |step: &String| step.parse::<usize>().is_ok();
+    let is_alike = |(own, other): (&String, &String)| own == other || is_position(own) && is_position(other);
     [&own.kind, &own.namespace, &own.name] == [&other.kind, &other.namespace, &other.name]
         && own.path.len() == other.path.len()
-        && own
-            .path
-            .iter()
-            .zip(&other.path)
-            .all(|(own, other)| own == other || is_position(own) && is_position(other))
+        && own.path.iter().zip(&other.path).all(is_alike)
 }
 
 /// Updates the value of a field that has the earlier entry `old` to its current pattern, keeping the generated parts.
