@@ -268,7 +268,6 @@ impl Translator<'_> {
             })?;
             entries.push(format!("[{}] = {target}", string(own)));
         }
-        let formae = self.formae();
         let terraform = self.import("@formae/terraform.pkl", &["terraform"]);
         let symbol = self.names.symbol(
             &format!("providers of {name}"),
@@ -282,11 +281,7 @@ impl Translator<'_> {
             format!("targets {{ {} }}", entries.join("; "))
         };
         let config = format!("new {terraform}.Providers {{\n{setting}\n}}");
-        let text = format!(
-            "{}\nlocal {symbol} = new {formae}.Target {{\nlabel = {label}\nconfig = {config}\n}}",
-            site("")
-        );
-        self.define(&symbol, Section::Target, text);
+        self.define_target(&symbol, "", &label, &config);
         if let Some(call) = self.current {
             self.assign_file(&symbol, call);
         }
@@ -384,12 +379,13 @@ impl Translator<'_> {
         let plugin = self.import(&format!("@{0}/{0}.pkl", target.plugin), &[&target.plugin]);
         let config = format!("new {plugin}.Config {{\n{}\n}}", lines.join("\n"));
         let comments = block.map_or_default(|declared| self.comment_text(&Comments::around(&declared.block)));
-        let text = format!(
-            "{}\n{comments}local {symbol} = new {formae}.Target {{\nlabel = {label}\nconfig = {config}\n}}",
-            site("")
-        );
-        self.define(&symbol, Section::Target, text);
+        self.define_target(&symbol, &comments, &label, &config);
         Ok(reference)
+    }
+
+    fn define_target(&mut self, symbol: &str, comments: &str, label: &str, config: &str) {
+        let target = format!("new {}.Target {{\nlabel = {label}\nconfig = {config}\n}}", self.formae());
+        self.define(symbol, Section::Target, format!("{}\n{comments}local {symbol} = {target}", site("")));
     }
 
     /// Warns of each calculated setting of a `provider` block that an existing target or a flag overrides.

@@ -12,7 +12,6 @@ use crate::term::{Gap, Term, Translated, Ty};
 use crate::translator::{Section, Translator, site};
 use crate::{Corrections, Draft, Source};
 use formwork_forma_model::extract::frames::HOLE;
-use formwork_hcl::hcl::edit::visit::Visit as _;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
@@ -92,8 +91,7 @@ impl Translator<'_> {
         let mut open = vec![position];
         while let Some(next) = open.pop() {
             let declaration = &self.declarations[next];
-            let mut mentions = Mentions::default();
-            mentions.visit_body(&declaration.declared.block.body);
+            let mentions = Mentions::from_body(&declaration.declared.block.body);
             if !declaration.is_data() || !self.secret_variables(mentions).is_empty() {
                 return None;
             }

@@ -12,7 +12,6 @@ use crate::translator::{Reads, Translator, place, warning};
 use crate::{Cause, Class, Corrections, Module, Source, is_remote_state};
 use formwork_hcl::hcl::edit::Ident;
 use formwork_hcl::hcl::edit::expr::{Expression, ObjectKey};
-use formwork_hcl::hcl::edit::visit::Visit as _;
 use formwork_hcl::path_text;
 use formwork_hcl::{Configuration, TopLevelBlock};
 use formwork_plugin_terraform::generate::{Level, module::output_names};
@@ -366,8 +365,7 @@ impl<'a> Translator<'a> {
             else {
                 continue;
             };
-            let mut mentions = Mentions::default();
-            mentions.visit_body(&declared.block.body);
+            let mentions = Mentions::from_body(&declared.block.body);
             self.declarations[position].dependencies = self.dependencies(mentions);
         }
     }

@@ -201,7 +201,8 @@ impl<'a> Translator<'a> {
         let is_secret = declared.attribute("sensitive").is_some_and(|flag| flag.as_bool() != Some(false))
             || self.source.state.sensitive_outputs.iter().any(|output| output == name);
         // A sensitive output can use secret variables.
-        let is_hidden = is_secret && self.keeps_secret_variables(Mentions::from_expression(expression));
+        let mentions = Mentions::from_expression(expression);
+        let is_hidden = is_secret && self.keeps_secret_variables(mentions.clone());
         let translated = self.check_not_failed_before(&own).and_then(|()| {
             if is_hidden {
                 self.tracking_reads(|this| this.term(expression)).0
@@ -226,20 +227,14 @@ impl<'a> Translator<'a> {
         let term = match (value, stored) {
             (Ok(term), _) => term,
             (Err(gap), Some(stored))
-                if self
-                    .withheld
-                    .allows_all(stored, self.secrecy(Mentions::from_expression(expression), &gap)) =>
+                if self.withheld.allows_all(stored, self.secrecy(mentions.clone(), &gap)) =>
             {
-                self.freeze(Frozen {
-                    span: expression.span(),
-                    mentions: Mentions::from_expression(expression),
-                    outcome: format!("the output `{name}` has the state's value"),
-                    gap: &gap,
-                });
+                let outcome = format!("the output `{name}` has the state's value");
+                self.freeze(Frozen { span: expression.span(), mentions, outcome, gap: &gap });
                 Term::of_json(stored)
             }
             (Err(gap), _) => {
-                self.record_wanted_lookups(expression.span().as_ref(), Mentions::from_expression(expression));
+                self.record_wanted_lookups(expression.span().as_ref(), mentions);
                 return Some(self.leave_out(None, &format!("the output `{name}`"), &gap));
             }
         };

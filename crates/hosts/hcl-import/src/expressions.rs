@@ -44,10 +44,8 @@ impl Generator {
         if key.is_empty() || !body.contains(key.as_str()) {
             format!("for ({value} in {over})")
         } else {
-            format!(
-                "for ({key}, {} in {over})",
-                if body.contains(value.as_str()) { value.as_str() } else { "_" }
-            )
+            let value = if body.contains(value.as_str()) { value.as_str() } else { "_" };
+            format!("for ({key}, {value} in {over})")
         }
     }
 }
@@ -100,9 +98,8 @@ impl Translator<'_> {
             self.with_references_or_arguments(|this| this.term_by_kind(expression))
         };
         self.depth -= 1;
-        term.and_then(
-            |term| if term.code.len() > MAX_BYTES { Err(Gap::new("it is too large")) } else { Ok(term) },
-        )
+        let term = term?;
+        if term.code.len() > MAX_BYTES { Err(Gap::new("it is too large")) } else { Ok(term) }
     }
 
     /// Translates an expression that must be a known string, number or boolean.

@@ -9,7 +9,6 @@ use crate::term::{Gap, Term, Translated, Ty, frame_of};
 use crate::translator::Translator;
 use formwork_forma_model::extract::frames::HOLE;
 use formwork_hcl::hcl::edit::expr::Expression;
-use formwork_hcl::hcl::edit::visit::Visit as _;
 
 /// For each function that hashes a file, the attribute of `archive_file` that has the same digest.
 const ARCHIVE_DIGESTS: [(&str, &str); 6] = [
@@ -91,8 +90,7 @@ impl Translator<'_> {
             }
         }
         // No path is spelled the same. A zip file in a block that uses an archive may still be that archive.
-        let mut mentions = Mentions::default();
-        mentions.visit_body(&self.current?.block.body);
+        let mentions = Mentions::from_body(&self.current?.block.body);
         let uses_archive =
             self.reached(mentions).iter().any(|address| address.starts_with("data.archive_file."));
         let is_in_doubt = uses_archive && path.ty.is_plain() && path.frame.contains(".zip");

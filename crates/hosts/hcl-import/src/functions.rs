@@ -3,7 +3,7 @@
 use crate::expressions::needs_value;
 use crate::helpers::no_counterpart;
 use crate::shape::Shape;
-use crate::term::{Form, Gap, Piece, Term, Translated, Ty, entries_code, frame_of};
+use crate::term::{Form, Gap, Piece, Term, Translated, Ty, codes, entries_code, frame_of};
 use crate::translator::Translator;
 use formwork_hcl::hcl::edit::expr::{Expression, FuncCall};
 use std::collections::BTreeSet;
@@ -219,29 +219,18 @@ impl Translator<'_> {
     }
 }
 
-/// The code of some terms, separated by commas.
-fn codes(terms: &[Term]) -> String {
-    terms.iter().map(|term| term.code.as_str()).collect::<Vec<_>>().join(", ")
-}
-
 /// The parts of a `format` whose verbs have no flags.
 fn formatted(pattern: &str, values: &[Term]) -> Option<Vec<Piece>> {
     let mut pieces = Vec::new();
     let mut values = values.iter();
     let mut rest = pattern;
+    let is_whole = |value: &&Term| value.ty != Ty::Text && !value.ty.is_open() && !value.frame.contains('.');
     while let Some((text, after)) = rest.split_once('%') {
         pieces.push(Piece::Text(text.to_owned()));
         pieces.push(match after.chars().next()? {
             '%' => Piece::Text("%".to_owned()),
             's' => Piece::Term(values.next().filter(|value| !value.ty.is_open())?.clone()),
-            'd' => Piece::Term(
-                values
-                    .next()
-                    .filter(|value| {
-                        value.ty != Ty::Text && !value.ty.is_open() && !value.frame.contains('.')
-                    })?
-                    .clone(),
-            ),
+            'd' => Piece::Term(values.next().filter(is_whole)?.clone()),
             _ => return None,
         });
         rest = &after[1..];

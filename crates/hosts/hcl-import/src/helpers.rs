@@ -3,7 +3,7 @@
 use crate::Cause;
 use crate::expressions::needs_value;
 use crate::shape::Shape;
-use crate::term::{Form, Gap, Term, Translated, Ty, frame_of};
+use crate::term::{Form, Gap, Term, Translated, Ty, codes, frame_of};
 use crate::translator::Translator;
 
 /// The values that a parameter takes.
@@ -182,9 +182,7 @@ impl Translator<'_> {
 
 /// The code of one list with the arguments of a variadic parameter.
 fn packed(arguments: &[Term], expands: bool) -> String {
-    let list = |terms: &[Term]| {
-        format!("List({})", terms.iter().map(|term| term.code.as_str()).collect::<Vec<_>>().join(", "))
-    };
+    let list = |terms: &[Term]| format!("List({})", codes(terms));
     match arguments {
         [only] if expands => only.code.clone(),
         [before @ .., last] if expands => format!("{} + {}.toList()", list(before), last.operand()),

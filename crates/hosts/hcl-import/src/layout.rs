@@ -290,11 +290,10 @@ impl Translator<'_> {
                 outputs.extend(own.into_iter().flat_map(|own| own.outputs.clone()));
             } else if layout.amended.contains(file) {
                 let _ = writeln!(text, "hidden {handle} = (import({})) {{ {main} = module }}", string(file));
-                let has = |test: fn(&FileMembers) -> bool| own.is_some_and(test);
-                if has(|own| !own.resources.is_empty()) {
+                if own.is_some_and(|own| !own.resources.is_empty()) {
                     resources.push(format!("...{handle}.resources"));
                 }
-                if has(|own| !own.outputs.is_empty()) {
+                if own.is_some_and(|own| !own.outputs.is_empty()) {
                     outputs.push(format!("{}\n...{handle}.outputs", site("")));
                 }
             }

@@ -3,6 +3,7 @@
 use crate::scope::attribute;
 use crate::translator::Translator;
 use formwork_hcl::hcl::edit::expr::{Expression, Traversal};
+use formwork_hcl::hcl::edit::structure::Body;
 use formwork_hcl::hcl::edit::visit::{Visit, visit_traversal};
 use std::collections::BTreeSet;
 
@@ -37,6 +38,12 @@ impl Visit for Mentions {
 }
 
 impl Mentions {
+    pub(crate) fn from_body(body: &Body) -> Self {
+        let mut mentions = Self::default();
+        mentions.visit_body(body);
+        mentions
+    }
+
     pub(crate) fn from_expression(expression: &Expression) -> Self {
         let mut mentions = Self::default();
         mentions.visit_expr(expression);

@@ -6,7 +6,7 @@ use crate::expressions::{Generator, needs_value};
 use crate::freeze::Frozen;
 use crate::mentions::Mentions;
 use crate::names::{comment, escaped, string};
-use crate::term::{Gap, Term, Translated, Ty};
+use crate::term::{Gap, Term, Translated, Ty, codes};
 use crate::translator::{Loop, Reads, Section, Translator};
 use formwork_hcl::hcl::edit::Span as _;
 use formwork_hcl::hcl::edit::expr::Expression;
@@ -32,7 +32,8 @@ impl Translator<'_> {
         let repeat = declaration.repeat;
         let address = declaration.address.clone();
         let is_call = matches!(declaration.kind, DeclarationKind::Call(_));
-        let keys: Vec<Json> = declaration.instances.iter().map(|instance| key_of(instance).clone()).collect();
+        let mut keys: Vec<Json> =
+            declaration.instances.iter().map(|instance| key_of(instance).clone()).collect();
         let is_count = repeat != Repeat::ForEach;
         let argument = if is_count { "count" } else { "for_each" };
         let expression = declared.attribute(argument)?;
@@ -59,11 +60,8 @@ impl Translator<'_> {
                     self.answer(expression, &gap).and_then(|over| self.loop_generator(&over, repeat));
                 let generator = answered.unwrap_or_else(|gap| {
                     let placeholder = self.refuse(expression.span(), &subject, &gap);
-                    Generator::of_keys(
-                        &self.loop_variable("key"),
-                        placeholder,
-                        if is_count { Ty::Number } else { Ty::Text },
-                    )
+                    let ty = if is_count { Ty::Number } else { Ty::Text };
+                    Generator::of_keys(&self.loop_variable("key"), placeholder, ty)
                 });
                 (generator, true, None)
             }
@@ -75,12 +73,10 @@ impl Translator<'_> {
                     gap: &gap,
                 });
                 let place = self.place(expression.span());
-                let mut keys = keys;
+
                 keys.sort_by_key(Json::as_u64);
-                let over = format!(
-                    "List({})",
-                    keys.iter().map(|key| Term::of_json(key).code).collect::<Vec<_>>().join(", ")
-                );
+                let keys: Vec<Term> = keys.iter().map(Term::of_json).collect();
+                let over = format!("List({})", codes(&keys));
                 let (name, ty) = if is_count { ("index", Ty::Number) } else { ("key", Ty::Text) };
                 let note = format!("The state's keys, in place of the expression at {place}.");
                 (Generator::of_keys(&self.loop_variable(name), over, ty), false, Some(comment(&note)))
@@ -262,13 +258,8 @@ impl Translator<'_> {
         if creates_first {
             lines.push("replaceOrder = \"createFirst\"".to_owned());
         }
-        let mut flags: Vec<&str> = Vec::new();
-        if protects {
-            flags.push("protect = true");
-        }
-        if retains {
-            flags.push("retain = true");
-        }
+        let flags = [protects.then_some("protect = true"), retains.then_some("retain = true")];
+        let flags: Vec<&str> = flags.into_iter().flatten().collect();
         if !flags.is_empty() {
             lines.push(format!("formwork {{ {} }}", flags.join("; ")));
         }

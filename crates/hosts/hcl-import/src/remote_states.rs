@@ -378,8 +378,7 @@ impl<'a> Translator<'a> {
     /// Warns if a block calculates which state to read, since the translation fixes that choice, and pins the variables
     /// behind the calculation.
     fn note_fixed_choice(&mut self, declared: &'a TopLevelBlock, outcome: String) {
-        let mut mentions = Mentions::default();
-        mentions.visit_body(&declared.block.body);
+        let mentions = Mentions::from_body(&declared.block.body);
         let is_fixed = |address: &String| address.starts_with("local.") || address.starts_with("path.");
         let outer = self.current.replace(declared);
         if !self.reached(mentions.clone()).iter().all(is_fixed) {

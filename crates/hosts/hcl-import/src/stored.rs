@@ -105,8 +105,7 @@ impl StoredValueReader<'_> {
             (Json::Array(items), Shape::List(_) | Shape::Set(_) | Shape::One(_)) => {
                 let element = match shape {
                     Shape::One(fields) => Shape::Object(fields.clone()),
-                    Shape::List(element) | Shape::Set(element) => Shape::clone(element),
-                    _ => Shape::Any,
+                    _ => shape.element(),
                 };
                 let items = items
                     .iter()

@@ -413,3 +413,8 @@ pub(crate) fn entries_code(entries: &[(String, Term)]) -> String {
         .collect::<Vec<_>>()
         .join("; ")
 }
+
+/// The code of the terms, as the arguments of a call.
+pub(crate) fn codes(terms: &[Term]) -> String {
+    terms.iter().map(|term| term.code.as_str()).collect::<Vec<_>>().join(", ")
+}

@@ -11,7 +11,6 @@ use crate::variables::PROPERTIES;
 use formwork_hcl::Variable;
 use formwork_hcl::hcl::edit::Span as _;
 use formwork_hcl::hcl::edit::structure::Block;
-use formwork_hcl::hcl::edit::visit::Visit as _;
 use std::collections::BTreeSet;
 
 /// The site of all validations. The error of a default does not say which one has failed.
@@ -51,9 +50,7 @@ impl Translator<'_> {
         if is_secret && has_text(condition) {
             return Err(Gap::new("it compares a secret with a text or a pattern"));
         }
-        let mut mentions = Mentions::default();
-        mentions.visit_body(&validation.body);
-        let mentions: BTreeSet<String> = mentions.0.into_iter().collect();
+        let mentions: BTreeSet<String> = Mentions::from_body(&validation.body).0.into_iter().collect();
         let mut bindings = Vec::new();
         let mut variables = Vec::new();
         // The others come first, since the name of the variable's own value could hide their properties.

@@ -151,11 +151,8 @@ impl Translator<'_> {
             });
         }
         let symbol = self.names.class(path);
-        self.define(
-            &symbol,
-            Section::Class,
-            format!("{}\nclass {symbol} {{\n{}\n}}", site(""), lines.join("\n")),
-        );
+        let text = format!("{}\nclass {symbol} {{\n{}\n}}", site(""), lines.join("\n"));
+        self.define(&symbol, Section::Class, text);
         symbol
     }
 }

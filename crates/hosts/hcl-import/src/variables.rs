@@ -234,21 +234,19 @@ impl Translator<'_> {
             lines.push(format!("@{}.Sensitive", self.formae()));
         }
         let public_value = if is_secret { None } else { value };
+        let head = format!("{name}: {kind}{constraints}");
         lines.push(match &default {
-            Some(value) => format!(
-                "{name}: {kind}{constraints} = {}",
-                self.written(value, &variable.kind, &variable.name)
-            ),
+            Some(value) => format!("{head} = {}", self.written(value, &variable.kind, &variable.name)),
             None if ["String", "Number", "Boolean"].contains(&kind.as_str())
                 || value.is_some_and(Json::is_null) =>
             {
-                format!("{name}: {kind}{constraints}")
+                head
             }
             // Pkl's own default for any other type would be empty or null.
             None => {
                 let message =
                     format!("The variable `{}` is required. Set it with `--var-file`.", variable.name);
-                format!("{name}: {kind}{constraints} = throw({})", string(&message))
+                format!("{head} = throw({})", string(&message))
             }
         });
         // The symbol only shows that the property is used.
