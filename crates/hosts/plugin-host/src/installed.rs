@@ -63,11 +63,10 @@ impl Installed {
         let path = self.program();
         let found = match fs::metadata(&path) {
             Ok(found) if found.is_file() => found,
-            Ok(_) => return Err(InstallError::NoProgram { path }),
-            Err(error) if error.kind() == io::ErrorKind::NotFound => {
-                return Err(InstallError::NoProgram { path });
+            Err(source) if source.kind() != io::ErrorKind::NotFound => {
+                return Err(InstallError::Read { path, source: Arc::new(source) });
             }
-            Err(source) => return Err(InstallError::Read { path, source: Arc::new(source) }),
+            _ => return Err(InstallError::NoProgram { path }),
         };
         let mode = found.permissions().mode() & 0o7777;
         // The host's own program is running already, whatever its mode.
@@ -148,7 +147,7 @@ pub(crate) fn other_versions(directories: &[PathBuf], plugin: &Installed) -> Vec
     }
     for plugins in directories {
         for version in crate::installed_versions(plugins, &plugin.name).into_iter().rev() {
-            let directory = plugins.join(&plugin.name).join(format!("v{version}"));
+            let directory = crate::version_directory(plugins, &plugin.name, &version);
             let is_new = version != plugin.version && others.iter().all(|other| other.version != version);
             if is_new && PluginIndex::is_in(&directory) {
                 others.push(Installed { name: plugin.name.clone(), version, directory, built_in: None });
@@ -164,12 +163,8 @@ fn newest(name: &str, place: &Path) -> Located {
     let mut versions = versions_in(place)
         .map_err(|source| failed(InstallError::Read { path: place.to_owned(), source: Arc::new(source) }))?;
     let version = versions.pop().ok_or_else(|| failed(InstallError::NoVersion { path: place.to_owned() }))?;
-    Ok(Installed {
-        name: name.to_owned(),
-        directory: place.join(format!("v{version}")),
-        version,
-        built_in: None,
-    })
+    let directory = place.join(format!("v{version}"));
+    Ok(Installed { name: name.to_owned(), version, directory, built_in: None })
 }
 
 /// The versions that have a directory in a plugin's `place`, from the lowest to the highest.

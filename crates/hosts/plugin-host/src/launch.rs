@@ -125,27 +125,24 @@ impl Launch {
     ) -> LaunchError {
         let ended =
             |how: Ended| LaunchError::Ended { how: how.to_string(), stderr_tail: stderr_tail.quoted() };
-        match failure {
+        let error = match failure {
             HandshakeFailure::Ended(how) => {
                 // Its last output may not have been read yet.
                 tokio::time::sleep(CONNECT_BACKOFF.max).await;
-                ended(how)
+                return ended(how);
             }
             // If the process has just exited, report that as the cause.
             HandshakeFailure::Broken(reason) => {
                 if let Some(how) = handle.ended_within(CONNECT_BACKOFF.max * 8).await {
                     return ended(how);
                 }
-                handle.kill();
-                handle.ended().await;
                 LaunchError::Nonsense { reason }
             }
-            HandshakeFailure::Failed(error) => {
-                handle.kill();
-                handle.ended().await;
-                error
-            }
-        }
+            HandshakeFailure::Failed(error) => error,
+        };
+        handle.kill();
+        handle.ended().await;
+        error
     }
 
     /// Creates the temporary directory for the socket, and checks that the socket's path will not be too long.
@@ -261,13 +258,12 @@ impl Launch {
     /// Validates an announcement against the token, the manifest and the first handshake.
     fn validate(
         &self,
-        message: pb::Announcement,
+        mut message: pb::Announcement,
         token: &Secret<String>,
     ) -> Result<Announcement, LaunchError> {
         if message.protocol != PROTOCOL {
             return Err(LaunchError::Protocol { theirs: message.protocol, ours: PROTOCOL });
         }
-        let mut message = message;
         if !Secret::new(std::mem::take(&mut message.token)).same_as(token) {
             return Err(LaunchError::Token);
         }

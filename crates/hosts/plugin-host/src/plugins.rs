@@ -469,21 +469,18 @@ async fn load_inspected(
     let supervisor = Arc::new(Supervisor::new(launch));
     let mut fault = inspected.silence.as_ref().and_then(HandshakeTimeout::fault);
     if inspected.announcement.is_none() && fault.is_none() && !options.is_inert {
-        let (announcement, failed) = match supervisor.running().await {
+        let failed = match supervisor.running().await {
             Ok(running) => {
                 inspected.description = running.description.clone();
-                (Some(running.announcement.clone()), None)
+                inspected.announcement = Some(running.announcement.clone());
+                None
             }
-            Err(error) => (None, Some(error)),
+            Err(error) => Some(error),
         };
         let is_silent = matches!(failed, Some(LaunchError::Silent { .. }));
         fault = failed.map(Fault::from);
-        inspected.silence = if is_silent {
-            fault.as_ref().map(|fault| HandshakeTimeout::now(fault.to_string()))
-        } else {
-            None
-        };
-        inspected.announcement = announcement;
+        inspected.silence =
+            fault.as_ref().filter(|_| is_silent).map(|fault| HandshakeTimeout::now(fault.to_string()));
         // Of the failures, only a timeout is cached. The others are quick to reproduce.
         if (is_silent || fault.is_none())
             && let Some(cache) = cache(&installed, options)

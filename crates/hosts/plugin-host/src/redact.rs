@@ -59,8 +59,7 @@ impl LogRedactor {
         if !whole {
             // Cut off as much as the longest secret could take up when encoded, at a character boundary.
             let kept = clean.len().saturating_sub(MAX_EXPANSION * longest);
-            let end = (0..=kept.min(clean.len())).rev().find(|&end| clean.is_char_boundary(end));
-            clean.truncate(end.unwrap_or(0));
+            clean.truncate(clean.floor_char_boundary(kept));
             clean.push('…');
         }
         clean

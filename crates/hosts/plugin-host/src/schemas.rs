@@ -113,6 +113,19 @@ enum Files {
 }
 
 impl Package {
+    fn new(name: &str, version: &str, namespace: &str, files: Files, source: &PackageSource) -> Self {
+        let [name, version, namespace] = [name, version, namespace].map(str::to_owned);
+        Self {
+            name,
+            version,
+            namespace,
+            files,
+            source: source.clone(),
+            indexed: None,
+            shapes: Mutex::default(),
+        }
+    }
+
     /// The directory of its files. For a generated schema, the first call writes them.
     fn directory(&self) -> Result<PathBuf, String> {
         match &self.files {
@@ -131,9 +144,12 @@ impl Package {
 
     /// Describes the types that `narrowing` selects.
     fn types(&self, narrowing: &Narrowing) -> Result<Vec<ResourceDescriptor>, String> {
-        match &self.files {
-            Files::In(directory) => Ok(pkl::describe_within(directory, &self.source, narrowing)?.resources),
-            Files::Generated(generated) => Ok(generated.types(narrowing)),
+        match (&self.indexed, &self.files) {
+            (Some(indexed), _) => indexed.descriptors(narrowing),
+            (None, Files::In(directory)) => {
+                Ok(pkl::describe_within(directory, &self.source, narrowing)?.resources)
+            }
+            (None, Files::Generated(generated)) => Ok(generated.types(narrowing)),
         }
     }
 
@@ -166,17 +182,9 @@ impl Plugins {
                     Some(schema_directory(plugin.directory.as_ref()?)).filter(|path| path.is_dir())?,
                 ),
             };
-            let name = plugin.name.clone();
-            let namespace = plugin.namespace.clone();
-            Some(Package {
-                name,
-                version: plugin.version.clone(),
-                namespace,
-                files,
-                source: self.packages().clone(),
-                indexed: plugin.indexed.clone(),
-                shapes: Mutex::default(),
-            })
+            let package =
+                Package::new(&plugin.name, &plugin.version, &plugin.namespace, files, self.packages());
+            Some(Package { indexed: plugin.indexed.clone(), ..package })
         });
         SchemaPackages { packages: packages.collect(), versions: self.versions.clone() }
     }
@@ -192,15 +200,9 @@ impl SchemaPackages {
         let enabled = enabled.filter(|installed| matches!(PluginIndex::read(&installed.directory), Ok(None)));
         let packages =
             enabled.filter(|installed| versions(&installed.schema()).is_some()).filter_map(|installed| {
-                Some(Package {
-                    namespace: Manifest::read(installed).ok()?.namespace?,
-                    files: Files::In(installed.schema()),
-                    name: installed.name.clone(),
-                    version: installed.version.clone(),
-                    source: options.packages.clone(),
-                    indexed: None,
-                    shapes: Mutex::default(),
-                })
+                let namespace = Manifest::read(installed).ok()?.namespace?;
+                let files = Files::In(installed.schema());
+                Some(Package::new(&installed.name, &installed.version, &namespace, files, &options.packages))
             });
         let mut packages: Vec<Package> = packages.collect();
         for plugin in options.built_in.plugins.iter().filter(|built_in| is_enabled(built_in.name)) {
@@ -210,15 +212,14 @@ impl SchemaPackages {
             if let Some(generated) = Generated::new(plugin, options)
                 && !is_hidden
             {
-                packages.push(Package {
-                    name: plugin.name.to_owned(),
-                    version: plugin.version.to_owned(),
-                    namespace: plugin.namespace.to_owned(),
-                    files: Files::Generated(generated),
-                    indexed: None,
-                    source: options.packages.clone(),
-                    shapes: Mutex::default(),
-                });
+                let files = Files::Generated(generated);
+                packages.push(Package::new(
+                    plugin.name,
+                    plugin.version,
+                    plugin.namespace,
+                    files,
+                    &options.packages,
+                ));
             }
         }
         Self { packages, versions: ChosenVersions::default() }
@@ -271,10 +272,6 @@ impl Schemas for SchemaPackages {
     fn types(&self, namespace: &str, narrowing: &Narrowing) -> Result<Vec<ResourceDescriptor>, String> {
         let mut types = Vec::new();
         for package in self.in_namespace(namespace) {
-            if let Some(indexed) = &package.indexed {
-                types.extend(indexed.descriptors(narrowing).map_err(|reason| package.unreadable(&reason))?);
-                continue;
-            }
             types.extend(package.types(narrowing).map_err(|reason| package.unreadable(&reason))?);
         }
         Ok(types)

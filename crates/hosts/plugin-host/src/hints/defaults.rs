@@ -95,19 +95,10 @@ pub(super) fn add(hints: &mut PluginHints, is_built_in: impl Fn(&str) -> bool) {
     for (named, dependents, property) in ATTACHMENTS {
         let fate =
             DependentFate::GoesFirst(property.split('.').map(|key| Segment::Key(key.into())).collect());
-        hints.add_dependents(DependentHint {
-            named: strings(&[named]),
-            dependents: strings(dependents),
-            fate,
-        });
+        hints.add_dependents(dependent_hint(named, dependents, fate));
     }
     for (named, dependents) in SURVIVORS {
-        let fate = DependentFate::Survives;
-        hints.add_dependents(DependentHint {
-            named: strings(&[named]),
-            dependents: strings(dependents),
-            fate,
-        });
+        hints.add_dependents(dependent_hint(named, dependents, DependentFate::Survives));
     }
     // No schema can declare these, so they hold for every build.
     hints.add_conflict(ConflictHint {
@@ -229,4 +220,8 @@ fn in_modes(modes: &[&str]) -> HostCase {
 
 fn strings(texts: &[&str]) -> Vec<String> {
     texts.iter().map(|text| (*text).to_owned()).collect()
+}
+
+fn dependent_hint(named: &str, dependents: &[&str], fate: DependentFate) -> DependentHint {
+    DependentHint { named: strings(&[named]), dependents: strings(dependents), fate }
 }

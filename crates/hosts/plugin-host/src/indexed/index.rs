@@ -123,12 +123,8 @@ impl GeneratedPlugin {
             let start = lines.len() as u64;
             serde_json::to_writer(&mut lines, descriptor)?;
             lines.push(b'\n');
-            types.push(Entry(
-                text(descriptor, "Type"),
-                text(descriptor, "Module"),
-                start,
-                lines.len() as u64 - start,
-            ));
+            let length = lines.len() as u64 - start;
+            types.push(Entry(text(descriptor, "Type"), text(descriptor, "Module"), start, length));
         }
         put(directory.join(DESCRIPTORS), &lines)?;
         let table = Table { types, configs: vec![serde_json::from_value(self.config)?] };

@@ -77,10 +77,8 @@ impl IndexedTypes {
     ) -> Self {
         let place = directory.clone();
         let report = SelfReport::once(move || {
-            match (server.inspect)(
-                &place,
-                options.settings.as_ref().map(|settings| settings.expose().as_str()),
-            ) {
+            let settings = options.settings.as_ref().map(|settings| settings.expose().as_str());
+            match (server.inspect)(&place, settings) {
                 Ok(plugin) => {
                     let mut announcement = Announcement::of(&*plugin, "", "");
                     // `read` finds a type by binary search.

@@ -53,7 +53,7 @@ impl super::Plugins {
     /// Gives the plugin that runs modules the code that callers have sent, and those of providers its sandboxes.
     pub fn supply_code(&self, supply: impl CodeSupply + 'static) {
         let supply: Arc<dyn CodeSupply> = Arc::new(supply);
-        for plugin in self.installed.iter().flat_map(Plugin::versions) {
+        for plugin in self.every_version() {
             let is_terraform = plugin.indexed.is_some() || plugin.built_in && plugin.namespace == NAMESPACE;
             if is_terraform && let Some(hosted) = &plugin.hosted {
                 hosted.code.get_or_init(|| Arc::clone(&supply));

@@ -233,13 +233,9 @@ impl Gathering<'_, '_, '_, '_> {
         let value = self.ok_or_report(value)?;
         let tree = self.session.export(value);
         let tree = self.ok_or_report(tree)?;
-        match from_tree(&tree) {
-            Ok(value) => Some(value),
-            Err(error) => {
-                self.mistakes.insert(Mistake::of_file(self.file, error.to_string()));
-                None
-            }
-        }
+        from_tree(&tree)
+            .map_err(|error| self.mistakes.insert(Mistake::of_file(self.file, error.to_string())))
+            .ok()
     }
 
     /// Unwraps a result, or records its error as a mistake.

@@ -74,11 +74,8 @@ fn import_error(root: &Root, modules: &[String], module: &str, uri: &str) -> Opt
     for part in uri.split('/') {
         match part {
             "" | "." => {}
-            ".." => {
-                if parts.pop().is_none() {
-                    return outside();
-                }
-            }
+            ".." if parts.is_empty() => return outside(),
+            ".." => _ = parts.pop(),
             part => parts.push(part),
         }
     }

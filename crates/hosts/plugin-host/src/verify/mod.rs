@@ -178,11 +178,8 @@ impl Root {
 fn modules(directory: &Path) -> Result<Vec<String>, VerifyError> {
     let mut found = Vec::new();
     tree::walk(directory, &mut |within, _, kind| {
-        if !kind.is_file() {
-            return Ok(());
-        }
         // A path that is not UTF-8 cannot be imported.
-        let Some(module) = within.to_str() else { return Ok(()) };
+        let Some(module) = within.to_str().filter(|_| kind.is_file()) else { return Ok(()) };
         if within.extension().is_some_and(|ending| ending == "pkl") {
             if found.len() == tree::MAX_FILES {
                 return Err(VerifyError::TooLarge("20,000 modules"));
