@@ -70,14 +70,9 @@ pub(crate) fn json_error_names_pasted_text(text: &str, depth: usize) -> bool {
 /// Describes a JSON error. The input may hold secrets, so a syntax error is reported only by its position.
 pub fn json_problem(error: &JsonError) -> String {
     match error.problem {
-        JsonProblem::Syntax(_) => {
-            // A flag's value is usually one line, where a line number would add nothing.
-            if error.line == 1 {
-                format!("syntax error at column {}", error.column)
-            } else {
-                format!("syntax error at line {}, column {}", error.line, error.column)
-            }
-        }
+        // A flag's value is usually one line, where a line number would add nothing.
+        JsonProblem::Syntax(_) if error.line == 1 => format!("syntax error at column {}", error.column),
+        JsonProblem::Syntax(_) => format!("syntax error at line {}, column {}", error.line, error.column),
         _ => error.to_string(),
     }
 }

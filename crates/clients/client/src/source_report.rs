@@ -30,19 +30,14 @@ pub(crate) fn commit_url(report: &[(&str, &str)]) -> Option<String> {
 
 /// The pull request that a CI job names for a submission.
 pub(crate) fn pull_request() -> Vec<(&'static str, String)> {
-    let mut values = Vec::new();
-    for (key, variable) in [
+    let variables = [
         ("pull_request", name::PULL_REQUEST),
         ("pull_request_author", name::PULL_REQUEST_AUTHOR),
         ("pull_request_commit", name::PULL_REQUEST_COMMIT),
-    ] {
-        if let Ok(value) = std::env::var(variable)
-            && !value.is_empty()
-        {
-            values.push((key, value));
-        }
-    }
-    values
+    ];
+    let values =
+        variables.into_iter().filter_map(|(key, variable)| Some((key, std::env::var(variable).ok()?)));
+    values.filter(|(_, value)| !value.is_empty()).collect()
 }
 
 fn directory_of(file: Option<&Path>) -> &Path {

@@ -179,15 +179,8 @@ impl Estate {
             return Err(failure.clone());
         }
         self.roots.iter().position(|root| root.directory == directory).ok_or_else(|| {
-            invalid(format!(
-                "`{}` is not a root. {DEFINITION}",
-                directory
-                    .strip_prefix(&self.top)
-                    .ok()
-                    .filter(|path| !path.is_empty())
-                    .unwrap_or(&directory)
-                    .display()
-            ))
+            let relative = directory.strip_prefix(&self.top).ok().filter(|path| !path.is_empty());
+            invalid(format!("`{}` is not a root. {DEFINITION}", relative.unwrap_or(&directory).display()))
         })
     }
 

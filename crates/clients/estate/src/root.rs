@@ -205,11 +205,8 @@ impl Root {
             settings.chain(variables).filter(|(name, _)| holds_credential(name) || name == "conn_str")
         {
             // `OLDPWD` and others have only a path.
-            secrets.add_json(
-                &value
-                    .filter(|own| !Path::new(own.as_str().unwrap_or_default()).is_dir())
-                    .unwrap_or_default(),
-            );
+            let value = value.filter(|own| !Path::new(own.as_str().unwrap_or_default()).is_dir());
+            secrets.add_json(&value.unwrap_or_default());
         }
         secrets
     }

@@ -1,11 +1,11 @@
 //! Checks a forma in an editor, which lacks the values of secrets and of other variables.
 
 use super::load::host_of;
+use super::properties::assigned;
 use super::{Checked, FormaInput, check};
 use crate::confinement::DUMMY_VALUE;
 use crate::context::Context;
 use crate::error::{FileError, LoadError};
-use crate::settings::Assignment;
 use formwork_core_model::{Diagnostic, DiagnosticDetail, SourceMap};
 use formwork_forma::variables::holds_for_any_value;
 use std::collections::BTreeMap;
@@ -71,8 +71,7 @@ pub fn check_with_dummy_values(
     let is_secret =
         |name: &String| variables.iter().any(|variable| variable.flag == *name && variable.is_secret);
     let lacks_only_secrets = lacks_only_variables && dummy_values.keys().all(is_secret);
-    let mut properties = input.properties.to_vec();
-    properties.extend(dummy_values.into_iter().map(|(name, text)| Assignment { name, value: Some(text) }));
+    let properties = [input.properties, &assigned(dummy_values)[..]].concat();
     let result = check(&context, &FormaInput { properties: &properties, ..*input });
     let curable = suspects
         .into_iter()

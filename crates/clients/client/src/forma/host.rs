@@ -222,13 +222,8 @@ impl FormaHost {
         let project = ProjectId::from("");
         let request = self.request(base.as_deref(), &project);
         let Host { evaluator, drafts, .. } = &self.host;
-        formwork_forma::absorb_changes(
-            Editable { forma, request, evaluator, drafts },
-            drifted,
-            changes,
-            guard,
-        )
-        .map_err(|error| self.failure(error))
+        let editable = Editable { forma, request, evaluator, drafts };
+        formwork_forma::absorb_changes(editable, drifted, changes, guard).map_err(|error| self.failure(error))
     }
 
     /// Makes later evaluations read these texts in place of the files that have their names.

@@ -8,7 +8,7 @@
 
 use super::host::FormaHost;
 use super::load::{FormaInput, assignments_for, assignments_from, host_with_files};
-use super::properties::{described, parameters};
+use super::properties::{assigned, described, parameters};
 use super::var_files::{Variables, declared_name};
 use crate::context::Context;
 use crate::error::FileError;
@@ -349,8 +349,7 @@ impl VariableSearch<'_> {
                 return (true, None);
             }
             self.attempts += 1;
-            let given: Vec<_> =
-                values.into_iter().map(|(name, value)| Assignment { name, value: Some(value) }).collect();
+            let given = assigned(values);
             let FormaInput { command, mode, .. } = *self.input;
             let Ok(host) = FormaHost::new(self.host.context(), file, &given, command, mode) else { continue };
             let Some(forma) = host.evaluate_drafts(Vec::new()) else { continue };

@@ -8,6 +8,7 @@ use formwork_core_model::ErrorCode;
 use formwork_forma::Forma;
 use indexmap::IndexMap;
 use serde_json::Value;
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -97,4 +98,9 @@ pub(super) fn require_known(host: &FormaHost, forma: &Forma, given: &Assignment)
         return Ok(());
     }
     Err(UsageError::UnknownProperty { name: given.name.clone(), known })
+}
+
+/// One assignment for each of the values.
+pub(super) fn assigned(values: BTreeMap<String, String>) -> Vec<Assignment> {
+    values.into_iter().map(|(name, value)| Assignment { name, value: Some(value) }).collect()
 }

@@ -4,11 +4,11 @@
 //! left out.
 
 use super::load::host_of;
+use super::properties::assigned;
 use super::unchecked::without_notices;
 use super::{Checked, FormaInput, check};
 use crate::context::{Context, Notice};
 use crate::error::LoadError;
-use crate::settings::Assignment;
 use formwork_core_model::{Diagnostic, DiagnosticDetail, Diagnostics, Path, Severity, SourceMap};
 use formwork_forma::variables::holds_for_any_value;
 use std::collections::BTreeMap;
@@ -55,8 +55,7 @@ pub(super) fn with_dummy_values<T>(
     };
     let Some(dummy_values) = dummy_values(context, input, &failure) else { return Err(failure) };
     let unset = dummy_values.keys().cloned().collect();
-    let mut properties = input.properties.to_vec();
-    properties.extend(dummy_values.into_iter().map(|(name, text)| Assignment { name, value: Some(text) }));
+    let properties = [input.properties, &assigned(dummy_values)[..]].concat();
     let (diagnostics, map) = match check(&FormaInput { properties: &properties, ..*input }) {
         Ok(checked) => return Ok((Some(checked), unset)),
         Err(LoadError::Invalid { diagnostics, map }) => (diagnostics, map),

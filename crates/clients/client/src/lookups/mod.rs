@@ -126,12 +126,8 @@ impl Lookups {
         let source = self.source.clone();
         Box::pin(async move {
             let AnswerSource::Server(server) = source else { return Ok(Vec::new()) };
-            let stacks = reads::get::<Option<_>>(
-                &server.client,
-                "/outputs",
-                &[],
-                server.options.project_id.as_deref(),
-            );
+            let project_id = server.options.project_id.as_deref();
+            let stacks = reads::get::<Option<_>>(&server.client, "/outputs", &[], project_id);
             Ok(stacks.await?.unwrap_or_default())
         })
     }

@@ -267,18 +267,10 @@ fn refusal(uri: &str, message: String) -> ReadError {
 
 /// Adds readers that refuse, in place of the external ones.
 pub(super) fn add_refusing(builder: EvaluatorBuilder, settings: &Effective) -> EvaluatorBuilder {
-    let builder = settings
-        .module_readers
-        .keys()
-        .cloned()
-        .map(RefusingReader)
-        .fold(builder, EvaluatorBuilder::module_reader);
-    settings
-        .resource_readers
-        .keys()
-        .cloned()
-        .map(RefusingReader)
-        .fold(builder, EvaluatorBuilder::resource_reader)
+    let modules = settings.module_readers.keys().cloned().map(RefusingReader);
+    let resources = settings.resource_readers.keys().cloned().map(RefusingReader);
+    let builder = modules.fold(builder, EvaluatorBuilder::module_reader);
+    resources.fold(builder, EvaluatorBuilder::resource_reader)
 }
 
 /// Takes the place of the external reader of a scheme, and refuses every read.

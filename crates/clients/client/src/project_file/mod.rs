@@ -48,11 +48,7 @@ impl Project {
         // Fall back to the working directory, unless the named path is in a Pkl project without a `formwork.json`.
         if found.is_none() && !named.is_some_and(|directory| directory.ancestors().any(is_project)) {
             // A directory that was deleted is in no project.
-            found = std::env::current_dir()
-                .ok()
-                .map(|directory| Self::nearest(&directory))
-                .transpose()?
-                .flatten();
+            found = std::env::current_dir().map_or(Ok(None), |directory| Self::nearest(&directory))?;
         }
         let default = found.as_ref().and_then(|project| project.file.default_environment.clone());
         match (found, environment.or(default.as_deref())) {

@@ -265,12 +265,9 @@ impl Resumer {
             };
             self.context.notify(Notice::Restoring(record.id.as_str()));
             let started = self.control.instance.restore(&record.id, deletes).await;
-            return started.map_err(|error| SessionError::PostponedRestore {
-                apply: record.id.to_string(),
-                reason: error
-                    .diagnostics
-                    .first()
-                    .map_or_else(|| error.message.clone(), |first| first.message.clone()),
+            return started.map_err(|error| {
+                let reason = error.diagnostics.first().map_or(&error.message, |first| &first.message).clone();
+                SessionError::PostponedRestore { apply: record.id.to_string(), reason }
             });
         }
         let resumption = self.resumption(&record.id, involvement).await?;

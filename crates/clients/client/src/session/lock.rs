@@ -1,11 +1,11 @@
 //! The lock of a data directory. A server or an operator's command holds it alone, and other commands and the console share it.
 //! The operating system releases it when a process exits, so it is never stale.
 
-use super::neighbours::{CommandFile, StartTurn, running_command};
+use super::neighbours::{CommandFile, StartTurn, running_command, try_lock};
 use crate::error::SessionError;
 use formwork_config::{Environment, Settings};
 use formwork_core_model::OwnerId;
-use rustix::fs::{FlockOperation, flock};
+use rustix::fs::FlockOperation;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fs::{File, OpenOptions};
@@ -154,11 +154,7 @@ fn boot_id() -> Option<String> {
 fn open_locked(path: &Path, operation: FlockOperation) -> io::Result<Option<File>> {
     let file =
         OpenOptions::new().read(true).write(true).create(true).truncate(false).mode(0o600).open(path)?;
-    match flock(&file, operation) {
-        Ok(()) => Ok(Some(file)),
-        Err(rustix::io::Errno::WOULDBLOCK) => Ok(None),
-        Err(error) => Err(error.into()),
-    }
+    Ok(try_lock(&file, operation)?.then_some(file))
 }
 
 /// The directory's id, as an earlier holder has left it in the lock file.
@@ -184,16 +180,12 @@ fn write_holder(file: &mut File, holder: &Holder) -> io::Result<()> {
 /// The file can't be opened.
 pub fn current(path: &Path) -> io::Result<Option<Holder>> {
     let mut file = match OpenOptions::new().read(true).open(path) {
-        Ok(file) => file,
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-        Err(error) => return Err(error),
+        opened => opened?,
     };
     // The file outlives its holder, so its content counts only while it is locked.
-    match flock(&file, FlockOperation::NonBlockingLockShared) {
-        Ok(()) => Ok(None),
-        Err(rustix::io::Errno::WOULDBLOCK) => Ok(read_holder(&mut file)),
-        Err(error) => Err(error.into()),
-    }
+    let is_free = try_lock(&file, FlockOperation::NonBlockingLockShared)?;
+    Ok(if is_free { None } else { read_holder(&mut file) })
 }
 
 /// The lock that a console holds alone, beside its share of the data directory's lock.

@@ -31,11 +31,10 @@ impl StartTurn {
         let directory = File::open(directory)?;
         let deadline = Instant::now() + TURN_TIMEOUT;
         while Instant::now() < deadline {
-            match flock(&directory, FlockOperation::NonBlockingLockExclusive) {
-                Ok(()) => return Ok(Some(Self { _directory: directory })),
-                Err(rustix::io::Errno::WOULDBLOCK) => tokio::time::sleep(TURN_POLL_INTERVAL).await,
-                Err(error) => return Err(error.into()),
+            if try_lock(&directory, FlockOperation::NonBlockingLockExclusive)? {
+                return Ok(Some(Self { _directory: directory }));
             }
+            tokio::time::sleep(TURN_POLL_INTERVAL).await;
         }
         Ok(None)
     }
@@ -112,5 +111,14 @@ fn is_locked(path: &Path) -> bool {
     match File::open(path) {
         Ok(file) => flock(&file, FlockOperation::NonBlockingLockShared).is_err(),
         Err(error) => error.kind() != io::ErrorKind::NotFound,
+    }
+}
+
+/// Tries a non-blocking lock, and says whether it was free.
+pub(super) fn try_lock(file: &File, operation: FlockOperation) -> io::Result<bool> {
+    match flock(file, operation) {
+        Ok(()) => Ok(true),
+        Err(rustix::io::Errno::WOULDBLOCK) => Ok(false),
+        Err(error) => Err(error.into()),
     }
 }

@@ -49,14 +49,9 @@ pub fn pause<'a>(
 
 /// Counts paused work by kind, such as "2 triggers, 1 eval run".
 pub fn summary(paused: &[PausedWork]) -> String {
-    let counted = |(kind, one, several): &(&str, &str, &str)| match paused
-        .iter()
-        .filter(|work| work.kind == *kind)
-        .count()
-    {
-        0 => None,
-        1 => Some(format!("1 {one}")),
-        count => Some(format!("{count} {several}")),
+    let counted = |(kind, one, several): &(&str, &str, &str)| {
+        let count = paused.iter().filter(|work| work.kind == *kind).count();
+        (count > 0).then(|| format!("{count} {}", if count == 1 { one } else { several }))
     };
     KINDS.iter().filter_map(counted).collect::<Vec<_>>().join(", ")
 }

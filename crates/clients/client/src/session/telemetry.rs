@@ -22,12 +22,8 @@ pub type Finish = Box<dyn FnOnce(bool)>;
 pub fn start(command: Option<&str>, warn: fn(&str)) -> Finish {
     let environment = Environment::from_process();
     let traceparent = environment.text(name::TRACEPARENT).ok().flatten().map(str::to_owned);
-    let (current, finish) = recording(
-        &environment,
-        command,
-        warn,
-        ProcessTelemetry { traceparent, ..ProcessTelemetry::default() },
-    );
+    let idle = ProcessTelemetry { traceparent, ..ProcessTelemetry::default() };
+    let (current, finish) = recording(&environment, command, warn, idle);
     // A process runs one command.
     let _ = CURRENT.set(current);
     finish

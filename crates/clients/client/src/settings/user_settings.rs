@@ -61,12 +61,9 @@ impl UserSettings {
 
     /// Adds links to an error's source locations that open them in the user's editor.
     pub(crate) fn link(&self, trace: &mut [pkl_core::TraceFrame]) {
-        if let Some(editor) = &self.editor {
-            for frame in trace {
-                if !frame.place.uri.starts_with("pkl:") {
-                    frame.link = Some(editor.link(&frame.place));
-                }
-            }
+        let Some(editor) = &self.editor else { return };
+        for frame in trace.iter_mut().filter(|frame| !frame.place.uri.starts_with("pkl:")) {
+            frame.link = Some(editor.link(&frame.place));
         }
     }
 }

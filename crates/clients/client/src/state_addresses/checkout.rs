@@ -101,10 +101,8 @@ impl Checkout {
         for project in self.projects() {
             let mut stacks = project.stacks();
             if stacks.is_empty() {
-                stacks.push((
-                    None,
-                    if workspace.is_empty() { DEFAULT_WORKSPACE } else { workspace }.to_owned(),
-                ));
+                let workspace = if workspace.is_empty() { DEFAULT_WORKSPACE } else { workspace };
+                stacks.push((None, workspace.to_owned()));
             }
             for (source, code) in &project.roots {
                 let Ok(directory) = project.directory.join(source).canonicalize() else { continue };

@@ -3,6 +3,7 @@
 use super::{ServerSandbox, failed};
 use crate::error::SessionError;
 use formwork_config::Settings;
+use formwork_files::{Flush, Mode};
 use formwork_sandbox::{Kernel, Policy};
 use rustix::fs::Access;
 use serde::{Deserialize, Serialize};
@@ -90,13 +91,8 @@ impl ServerSandbox {
         }
         let path = file(settings);
         let text = serde_json::json!([std::process::id(), status]).to_string();
-        formwork_files::write(
-            &path,
-            text.as_bytes(),
-            formwork_files::Mode::Private,
-            formwork_files::Flush::Nothing,
-        )
-        .map_err(failed("write", &path))
+        formwork_files::write(&path, text.as_bytes(), Mode::Private, Flush::Nothing)
+            .map_err(failed("write", &path))
     }
 }
 
