@@ -69,9 +69,9 @@ pub use formwork_commands::records::stacks::settings::SettingChange;
 pub use formwork_commands::records::upstream::ChangedUpstream;
 pub use formwork_commands::rotate::Rotate;
 pub use formwork_commands::start::{AppliedForma, PlannedForma};
+pub use formwork_commands::state::ForgetResources;
 pub use formwork_commands::state::resource_diffs::DiffBasis;
 pub use formwork_commands::state::state_move::MoveResource;
-pub use formwork_commands::state::{ForgetResources, StateEntry};
 pub use formwork_commands::template::{
     CreateFormation, Deploy, FormationView, FormationViews, Formations, MaskedSource, ObservePolicy,
     PlanFormation, RevisionView, SavedPlanView, Templates, UnmanagedIds, UpdateFormation, ValidateFormation,

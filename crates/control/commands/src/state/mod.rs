@@ -20,9 +20,10 @@ use crate::records::stacks::{
 use crate::start::{AppliedForma, show_or_start};
 use formwork_access::authorise;
 use formwork_access::stacks::{DESTROY, PLAN, stack_request};
+use formwork_api::StateEntry;
 use formwork_core_model::{
-    Cause, Certainty, DeletionPolicy, Diagnostic, ErrorCode, Json, Mode, NativeId, Object, OperationKind,
-    Path, PluginHints, ProjectId, Row, RowId, RowStatus, Stored, TARGET_STACK, TypeName,
+    Cause, Certainty, DeletionPolicy, Diagnostic, ErrorCode, Mode, NativeId, Object, OperationKind, Path,
+    PluginHints, ProjectId, Row, RowId, Stored, TARGET_STACK, as_text,
 };
 use formwork_deploy::assess::{AssessRequest, FrontEndWarnings};
 use formwork_deploy::authorise::{AuthorisedCaller, HIDDEN_RESOURCE, Purpose};
@@ -34,36 +35,10 @@ use formwork_identity::Principal;
 use formwork_services::error::ControlError;
 use formwork_services::query::Query;
 use futures_util::future::BoxFuture;
-use objects::{StateObject, entry_of, find_objects, find_shown_objects, objects_of};
+use objects::{entry_of, find_objects, find_shown_objects, objects_of};
+use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-
-/// One resource in the state, with its secrets masked.
-#[derive(Clone, Debug)]
-pub struct StateEntry {
-    /// `STACK/TYPE/LABEL`.
-    pub address: String,
-    /// Its stack.
-    pub stack: String,
-    /// Its type.
-    pub type_name: TypeName,
-    /// Its label.
-    pub label: String,
-    /// Its target; empty for a type of the platform.
-    pub target: String,
-    /// The provider's id; `None` until a create is known to have succeeded.
-    pub native_id: Option<NativeId>,
-    /// How its last step ended.
-    pub status: RowStatus,
-    /// Whether it is protected or retained.
-    pub deletion_policy: DeletionPolicy,
-    /// The properties that were last applied. Only for a single resource.
-    pub properties: Option<Json>,
-    /// The provider's response to them. Only for a single resource, and a caller who may plan its stack.
-    pub attributes: Option<Json>,
-    /// The objects of a group. Only in a list, and for a caller who may plan its stack.
-    pub objects: Vec<StateObject>,
-}
 
 /// Resources to remove from the state.
 #[derive(Clone, Debug)]
@@ -119,15 +94,13 @@ pub fn entry(listed @ (stack, row): &ListedRow) -> StateEntry {
     StateEntry {
         address: address(listed).full(),
         stack: stack.clone(),
-        type_name: row.type_name.clone(),
+        type_name: row.type_name.to_string(),
         label: row.label.to_string(),
         target: row.target().map_or_default(ToString::to_string),
-        native_id: object.map(|object| object.native_id.clone()),
-        status: row.status,
-        deletion_policy: object.map_or_default(|object| object.deletion_policy),
-        properties: None,
-        attributes: None,
-        objects: Vec::new(),
+        id: object.map(|object| object.native_id.to_string()),
+        status: as_text(&json!(row.status)),
+        deletion_policy: as_text(&json!(object.map_or_default(|object| object.deletion_policy))),
+        ..StateEntry::default()
     }
 }
 

@@ -10,9 +10,10 @@ use super::object_blame::Sought;
 use formwork_access::authorise;
 use formwork_access::operations::{may_see_values, shown_stacks};
 use formwork_access::stacks::{PLAN, stack_request};
+use formwork_api::StateEntry;
 use formwork_commands::records::reaped::reaped_targets;
 use formwork_commands::state::objects::{entry_of, find_shown_objects, objects_of};
-use formwork_commands::state::{StateEntry, entry, find_row};
+use formwork_commands::state::{entry, find_row};
 use formwork_commands::template::Formations;
 use formwork_commands::template::view::load_formation;
 use formwork_core_model::{

@@ -18,8 +18,9 @@ pub use lists::{InventoryQuery, InventoryResource, InventoryTarget};
 pub use lookups::Lookups;
 
 use formwork_access::authorise;
+use formwork_api::StateEntry;
 use formwork_background::health::HealthMonitor;
-use formwork_commands::state::{ListedRow, StateEntry, entry, find_row};
+use formwork_commands::state::{ListedRow, entry, find_row};
 use formwork_commands::template::{FormationViews, Formations};
 use formwork_core_model::{Row, StackId};
 use formwork_deploy::pipeline::Pipeline;

@@ -2,10 +2,11 @@
 
 use super::{Overview, VisibleStack};
 use formwork_access::authorise;
+use formwork_api::StateEntry;
 use formwork_commands::records::stacks::counted_rows;
-use formwork_commands::state::objects::objects_of;
-use formwork_commands::state::{StateEntry, entry};
-use formwork_core_model::{NativeId, ProjectId, StackId};
+use formwork_commands::state::entry;
+use formwork_commands::state::objects::{entry_in, objects_of};
+use formwork_core_model::{ProjectId, StackId};
 use formwork_deploy::observe::drift::{ResourceDrift, stored_drift};
 use formwork_deploy::observe::pasted::SecretSources;
 use formwork_identity::Principal;
@@ -37,7 +38,7 @@ pub struct ResourceFilter {
 
 /// Whether a resource's label, type or native id contains a text, ignoring case.
 fn contains(entry: &StateEntry, lowercase: &str) -> bool {
-    let id = entry.native_id.as_ref().map_or("", NativeId::as_str);
+    let id = entry.id.as_deref().unwrap_or_default();
     [entry.label.as_str(), entry.type_name.as_str(), id]
         .iter()
         .any(|text| text.to_lowercase().contains(lowercase))
@@ -80,14 +81,14 @@ impl Overview {
                     let mut entries = vec![(entry(&listed), None)];
                     if filter.objects && stack.may_plan {
                         for object in objects_of(&listed.1, &self.services.catalog) {
-                            entries.push((object.entry_in(entry(&listed)), Some(object.address)));
+                            entries.push((entry_in(&object, entry(&listed)), Some(object.address)));
                         }
                     }
                     for (found, inner_address) in entries {
                         if search.as_deref().is_some_and(|text| !contains(&found, text)) {
                             continue;
                         }
-                        if filter.type_name.as_deref().is_some_and(|name| found.type_name.as_str() != name) {
+                        if filter.type_name.as_deref().is_some_and(|name| found.type_name != name) {
                             continue;
                         }
                         let is_on_page = page.total >= offset && page.items.len() < limit;

@@ -1,7 +1,7 @@
 //! `/overview` and `/stacks/{stack}/graph`: views of the state that call no provider.
 
 use super::formae::PROJECT;
-use super::{Admitted, Id, RouteResult, drift, ok, page, state};
+use super::{Admitted, Id, RouteResult, drift, ok, page};
 use crate::endpoint::{Endpoint, PAGING};
 use crate::failure::ApiFailure;
 use crate::parameter::Parameter;
@@ -148,7 +148,7 @@ async fn resources(Admitted { app, principal, query }: Admitted) -> RouteResult 
     };
     let found = app.control.overview.resources(&principal, &filter, slice.limit, slice.offset).await?;
     page(found.items, found.total, slice, |(entry, found)| wire::ResourceOverview {
-        entry: state::entry(entry),
+        entry,
         drift: found.map(drift::resource),
     })
 }

@@ -14,7 +14,7 @@ use axum::extract::Request;
 use formwork_api as wire;
 use formwork_control as control;
 use formwork_control::Gate;
-use formwork_core_model::{ProjectId, as_text};
+use formwork_core_model::ProjectId;
 
 const ADDRESS: Parameter = Parameter::string(
     "address",
@@ -90,28 +90,7 @@ async fn list(Admitted { app, principal, query }: Admitted) -> RouteResult {
                 .await?
         }
     };
-    ok(&found.into_iter().map(entry).collect::<Vec<_>>())
-}
-
-pub(super) fn entry(entry: control::StateEntry) -> wire::StateEntry {
-    let objects = entry.objects.into_iter().map(|object| wire::StateObject {
-        type_name: object.type_name().to_string(),
-        address: object.address,
-        id: object.native_id.map(|id| id.to_string()),
-    });
-    wire::StateEntry {
-        address: entry.address,
-        stack: entry.stack,
-        label: entry.label,
-        target: entry.target,
-        type_name: entry.type_name.to_string(),
-        id: entry.native_id.map(|id| id.to_string()),
-        status: as_text(&serde_json::json!(entry.status)),
-        deletion_policy: as_text(&serde_json::json!(entry.deletion_policy)),
-        properties: entry.properties,
-        attributes: entry.attributes,
-        objects: objects.collect(),
-    }
+    ok(&found)
 }
 
 /// Removes resources from the state, and leaves their objects alone.

@@ -1,38 +1,32 @@
 //! Lists the objects of a group, and finds them by their bare addresses.
 
 use super::{NamedObjects, find_objects, groups_among};
-use crate::state::{ListedRow, StateEntry, find_row};
+use crate::state::{ListedRow, find_row};
+use formwork_api::{StateEntry, StateObject};
 use formwork_core_model::group::type_in;
-use formwork_core_model::{NativeId, Row, RowObject, TypeName};
+use formwork_core_model::{Json, Row, RowObject};
 use formwork_deploy::shared::secrets::attributes::shown_inner_attributes;
 use formwork_rules::ObjectAddress;
 use formwork_services::error::ControlError;
 use formwork_services::types::catalog::TypeCatalog;
 
-/// One object of a group.
-#[derive(Clone, Debug)]
-pub struct StateObject {
-    /// Its address in the group.
-    pub address: String,
-    /// The provider's id, unless that is secret.
-    pub native_id: Option<NativeId>,
+/// The object at an address in a group, given its attributes with their secrets masked.
+pub(super) fn state_object(address: &str, attributes: &Json) -> StateObject {
+    StateObject {
+        address: address.to_owned(),
+        type_name: type_in(address).to_string(),
+        id: attributes["id"].as_str().map(str::to_owned),
+    }
 }
 
-impl StateObject {
-    /// The provider's name for its type.
-    pub fn type_name(&self) -> TypeName {
-        type_in(&self.address).into()
-    }
-
-    /// The object as an entry of its own, given that of its group.
-    pub fn entry_in(&self, group: StateEntry) -> StateEntry {
-        StateEntry {
-            address: format!("{}/{}", group.address, self.address),
-            type_name: self.type_name(),
-            label: format!("{}/{}", group.label, self.address),
-            native_id: self.native_id.clone(),
-            ..group
-        }
+/// An object as an entry of its own, given that of its group.
+pub fn entry_in(object: &StateObject, group: StateEntry) -> StateEntry {
+    StateEntry {
+        address: format!("{}/{}", group.address, object.address),
+        type_name: object.type_name.clone(),
+        label: format!("{}/{}", group.label, object.address),
+        id: object.id.clone(),
+        ..group
     }
 }
 
@@ -42,10 +36,7 @@ pub fn objects_of(row: &Row, catalog: &TypeCatalog) -> Vec<StateObject> {
     let mut objects = Vec::new();
     for RowObject { address, .. } in catalog.inner_objects(group) {
         let attributes = shown_inner_attributes(&group.echo, address, catalog.hints()).unwrap_or_default();
-        objects.push(StateObject {
-            address: address.to_owned(),
-            native_id: attributes["id"].as_str().map(NativeId::new),
-        });
+        objects.push(state_object(address, &attributes));
     }
     objects.sort_by_cached_key(|object| ObjectAddress::parse(&object.address));
     objects

@@ -17,7 +17,7 @@ use formwork_rules::ObjectAddress;
 use formwork_services::error::ControlError;
 use formwork_services::types::catalog::TypeCatalog;
 
-pub use list::{StateObject, find_shown_objects, objects_of};
+pub use list::{entry_in, find_shown_objects, objects_of};
 pub use show::entry_of;
 
 /// Objects in the state, by their group and an address in it.

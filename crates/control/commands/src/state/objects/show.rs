@@ -1,12 +1,14 @@
 //! `state show CALL/ADDRESS`: shows one object of a group.
 
-use super::{NamedObjects, StateObject};
+use super::NamedObjects;
+use super::list::{entry_in, state_object};
 use crate::formae::Formae;
-use crate::state::{ListedRow, StateEntry, entry};
+use crate::state::{ListedRow, entry};
 use formwork_access::authorise;
 use formwork_access::stacks::{PLAN, stack_request};
+use formwork_api::StateEntry;
 use formwork_core_model::group::inner_addresses;
-use formwork_core_model::{ErrorCode, NativeId, ProjectId, Stored};
+use formwork_core_model::{ErrorCode, ProjectId, Stored};
 use formwork_deploy::authorise::Purpose;
 use formwork_deploy::shared::secrets::attributes::with_omitted_secrets;
 use formwork_identity::Principal;
@@ -102,9 +104,8 @@ pub fn entry_of(
     };
 
     let attributes = with_omitted_secrets(response, address, catalog.hints()).unwrap_or_default();
-    let object =
-        StateObject { address: address.clone(), native_id: attributes["id"].as_str().map(NativeId::new) };
-    Ok(StateEntry { attributes: Some(attributes), ..object.entry_in(entry(named.group)) })
+    let object = state_object(address, &attributes);
+    Ok(StateEntry { attributes: Some(attributes), ..entry_in(&object, entry(named.group)) })
 }
 
 /// The addresses of the objects in a response that a selector stands for. A deposed one counts only if no current one does.

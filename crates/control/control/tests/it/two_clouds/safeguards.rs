@@ -4,7 +4,6 @@ use super::provider::RESOURCE;
 use super::{Site, assert_contains, assert_says, net, resource, shown_as, template, text_of, with_policy};
 use crate::effects::with;
 use formwork_control::{DestroySelector, ForgetResources, MoveResource, RequestOptions, ShownAction};
-use formwork_core_model::DeletionPolicy;
 use serde_json::json;
 use std::time::Duration;
 
@@ -19,8 +18,8 @@ async fn a_stack_passes_its_safeguards_on_and_a_resource_can_override_them() {
     patch["KnownStacks"] = json!(["net"]);
     site.run(site.patch_request(patch)).await.unwrap();
     let entries = async || site.control.formae.entries(&site.admin, None, None, None).await.unwrap();
-    let policies: Vec<_> = entries().await.iter().map(|entry| entry.deletion_policy).collect();
-    assert_eq!(policies, [DeletionPolicy::Retain, DeletionPolicy::Retain, DeletionPolicy::Delete]);
+    let policies: Vec<_> = entries().await.into_iter().map(|entry| entry.deletion_policy).collect();
+    assert_eq!(policies, ["retain", "retain", "delete"]);
 
     let planned = site.destroy(DestroySelector::Found("stack:net".to_owned())).await.unwrap();
     assert_eq!(shown_as(&planned, ShownAction::Delete), ["scratch"]);
