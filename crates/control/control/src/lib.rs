@@ -130,9 +130,9 @@ pub use formwork_store_core::ReviewStatus;
 pub use gate::{Gate, Gatekeeper};
 pub use history::{Blame, BlameQuery, BlamedProperty, History, HistoryFilter, PropertySource};
 pub use inventory::{
-    DriftReports, ExtractForma, ExtractFormat, ExtractTerraform, ExtractedForma, Extractor, FormaEdge,
-    FormaEdgeKind, FormaGraph, FormaGraphs, FormaNode, InstanceMetrics, Inventory, InventoryQuery,
-    InventoryResource, InventoryTarget, Lookups, Monitoring, ProjectDrift, StackDrift, TerraformObject,
+    DriftReports, ExtractForma, ExtractFormat, ExtractTerraform, ExtractedForma, Extractor, FormaGraphs,
+    InstanceMetrics, Inventory, InventoryQuery, InventoryResource, InventoryTarget, Lookups, Monitoring,
+    ProjectDrift, StackDrift, TerraformObject,
 };
 pub use migration::Migration;
 pub use objects::{Owner, Projects, Resources};

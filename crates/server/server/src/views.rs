@@ -107,26 +107,6 @@ pub(crate) fn validation(found: &control::Validation) -> wire::Validation {
     }
 }
 
-/// The graph of a forma, whose nodes are told apart by stack and type, too.
-pub(crate) fn forma_graph(graph: &control::FormaGraph) -> wire::Graph {
-    let id = |node: &control::FormaNode| format!("{}/{}/{}", node.stack, node.type_name, node.label);
-    let node = |node: &control::FormaNode| wire::GraphNode {
-        id: Some(id(node)),
-        stack: Some(node.stack.clone()).filter(|stack| !stack.is_empty()),
-        logical_id: node.label.clone(),
-        resource_type: node.type_name.clone(),
-    };
-    let edge = |edge: &control::FormaEdge| wire::GraphEdge {
-        from: graph.nodes.get(edge.from).map_or_default(id),
-        to: graph.nodes.get(edge.to).map_or_default(id),
-        kind: Some(edge.kind.as_str().to_owned()),
-    };
-    wire::Graph {
-        nodes: graph.nodes.iter().map(node).collect(),
-        edges: graph.edges.iter().map(edge).collect(),
-    }
-}
-
 /// Converts the status of a command, with that of each resource if it was loaded.
 pub(crate) fn command(
     view: &control::CommandView,

@@ -4,6 +4,7 @@
 
 use formwork_access::authorise;
 use formwork_access::projects::check_project_exists;
+use formwork_api::{Graph, GraphEdge, GraphNode};
 use formwork_commands::planning::{FormaPlanInput, FormaPlanner, referred};
 use formwork_core_model::{
     Action, Desired, EdgeKind, Mode, OnFailure, Plan, ProjectId, RefTarget, Row, RowRef, Step, StepId,
@@ -18,40 +19,9 @@ use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// The dependencies between a forma's targets and resources, in the order of a first apply.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct FormaGraph {
-    /// The targets and resources.
-    pub nodes: Vec<FormaNode>,
-    /// The dependencies.
-    pub edges: Vec<FormaEdge>,
-}
-
-/// A target or a resource.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct FormaNode {
-    /// Its stack, by name.
-    pub stack: String,
-    /// Its type.
-    pub type_name: String,
-    /// Its label.
-    pub label: String,
-}
-
-/// A dependency between two nodes, given by their indices.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct FormaEdge {
-    /// The dependent node.
-    pub from: usize,
-    /// The node that it depends on.
-    pub to: usize,
-    /// The kind of dependency.
-    pub kind: FormaEdgeKind,
-}
-
 /// The kind of a dependency between two resources.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum FormaEdgeKind {
+enum FormaEdgeKind {
     /// The dependent refers to the other resource.
     Dependency,
     /// The dependent is reached through the other resource.
@@ -64,7 +34,7 @@ pub enum FormaEdgeKind {
 
 impl FormaEdgeKind {
     /// Its name on the wire.
-    pub fn as_str(self) -> &'static str {
+    fn as_str(self) -> &'static str {
         match self {
             Self::Dependency => "dependency",
             Self::AttachesTo => "attachesTo",
@@ -95,8 +65,8 @@ impl FormaGraphs {
         Self { services: services.clone(), planner: planner.clone() }
     }
 
-    /// Builds the dependency graph of a forma. Anything that the forma refers to but does not declare must
-    /// exist.
+    /// Builds the dependency graph of a forma, in the order of a first apply. Anything that the forma refers to but does
+    /// not declare must exist.
     ///
     /// # Errors
     /// `FORBIDDEN`, `VALIDATION_FAILED`.
@@ -105,7 +75,7 @@ impl FormaGraphs {
         principal: &'a Principal,
         project: Option<&'a ProjectId>,
         forma: &'a Forma,
-    ) -> BoxFuture<'a, Result<FormaGraph, ControlError>> {
+    ) -> BoxFuture<'a, Result<Graph, ControlError>> {
         Box::pin(async move {
             let project = authorise::project_of(principal, project)?;
             let caller = self.planner.authorise(principal, &project, Purpose::Plan, forma).await?;
@@ -154,7 +124,7 @@ impl FormaGraphs {
 }
 
 /// The graph of a plan that creates everything.
-fn graph(plan: &Plan) -> FormaGraph {
+fn graph(plan: &Plan) -> Graph {
     let creates: Vec<&Step> = plan.steps.iter().filter(|step| step.action == Action::Create).collect();
     let index_of_step: BTreeMap<StepId, usize> =
         creates.iter().enumerate().map(|(at, step)| (step.id, at)).collect();
@@ -194,18 +164,28 @@ fn graph(plan: &Plan) -> FormaGraph {
             edges.entry((from, *to)).or_insert(kind);
         }
     }
-    FormaGraph {
-        nodes: creates.iter().map(|step| node(plan, step)).collect(),
-        edges: edges.into_iter().map(|((from, to), kind)| FormaEdge { from, to, kind }).collect(),
-    }
+    let nodes: Vec<GraphNode> = creates.iter().map(|step| node(plan, step)).collect();
+    let id = |at: usize| nodes[at].id.clone().unwrap_or_default();
+    let edges = edges
+        .into_iter()
+        .map(|((from, to), kind)| GraphEdge {
+            from: id(from),
+            to: id(to),
+            kind: Some(kind.as_str().to_owned()),
+        })
+        .collect();
+    Graph { nodes, edges }
 }
 
-fn node(plan: &Plan, step: &Step) -> FormaNode {
+/// The node of a target or a resource, which is told apart by its stack and type, too.
+fn node(plan: &Plan, step: &Step) -> GraphNode {
     let stack = plan.stack(&step.stack).filter(|stack| !is_target_stack(&stack.id));
-    FormaNode {
-        stack: stack.map_or_default(|stack| stack.key.name.to_string()),
-        type_name: step.type_name.to_string(),
-        label: step.label.to_string(),
+    let stack = stack.map_or_default(|stack| stack.key.name.to_string());
+    GraphNode {
+        id: Some(format!("{stack}/{}/{}", step.type_name, step.label)),
+        stack: Some(stack).filter(|stack| !stack.is_empty()),
+        logical_id: step.label.to_string(),
+        resource_type: step.type_name.to_string(),
     }
 }
 
@@ -302,9 +282,14 @@ mod tests {
             files: Vec::new(),
         };
         let graph = graph(&plan);
-        let labels: Vec<&str> = graph.nodes.iter().map(|node| node.label.as_str()).collect();
+        let labels: Vec<&str> = graph.nodes.iter().map(|node| node.logical_id.as_str()).collect();
         assert_eq!(labels, ["here", "host", "net", "part", "app"]);
-        let edges = graph.edges.iter().map(|edge| (labels[edge.from], labels[edge.to], edge.kind.as_str()));
+        let label =
+            |id: &str| labels[graph.nodes.iter().position(|node| node.id.as_deref() == Some(id)).unwrap()];
+        let edges = graph
+            .edges
+            .iter()
+            .map(|edge| (label(&edge.from), label(&edge.to), edge.kind.as_deref().unwrap()));
         let edges: Vec<_> = edges.filter(|(from, ..)| *from == "app").collect();
         assert_eq!(
             edges,

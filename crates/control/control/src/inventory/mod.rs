@@ -12,7 +12,7 @@ pub use drift::{DriftReports, ProjectDrift, StackDrift};
 pub use extract::{
     ExtractForma, ExtractFormat, ExtractTerraform, ExtractedForma, Extractor, TerraformObject,
 };
-pub use graph::{FormaEdge, FormaEdgeKind, FormaGraph, FormaGraphs, FormaNode};
+pub use graph::FormaGraphs;
 pub use instance_metrics::{InstanceMetrics, Monitoring};
 pub use lists::{InventoryQuery, InventoryResource, InventoryTarget};
 pub use lookups::Lookups;

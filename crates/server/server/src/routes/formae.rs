@@ -524,10 +524,10 @@ async fn graph(Admitted { app, principal, query }: Admitted, request: Request) -
     } else if query.flag(LAST_SYNC.name, false)? {
         DiffBasis::LastSync
     } else {
-        return ok(&views::forma_graph(&found));
+        return ok(&found);
     };
     let divergences = app.control.formae.resource_diffs(&principal, named.as_ref(), &forma, basis).await?;
-    let mut answer = serde_json::json!(views::forma_graph(&found));
+    let mut answer = serde_json::json!(found);
     crate::plan_views::merge(&mut answer, &wire::LastSync { divergences });
     ok(&answer)
 }
