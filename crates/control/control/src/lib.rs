@@ -131,8 +131,8 @@ pub use gate::{Gate, Gatekeeper};
 pub use history::{Blame, BlameQuery, BlamedProperty, History, HistoryFilter, PropertySource};
 pub use inventory::{
     DriftReports, ExtractForma, ExtractFormat, ExtractTerraform, ExtractedForma, Extractor, FormaGraphs,
-    InstanceMetrics, Inventory, InventoryQuery, InventoryResource, InventoryTarget, Lookups, Monitoring,
-    ProjectDrift, StackDrift, TerraformObject,
+    InstanceMetrics, Inventory, InventoryQuery, InventoryResource, Lookups, Monitoring, ProjectDrift,
+    StackDrift, TerraformObject,
 };
 pub use migration::Migration;
 pub use objects::{Owner, Projects, Resources};

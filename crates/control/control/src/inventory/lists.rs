@@ -3,8 +3,7 @@
 use super::Inventory;
 use formwork_access::authorise;
 use formwork_access::stacks::{PLAN, stack_request};
-use formwork_api::{FormaPolicy, FormaStack};
-use formwork_background::health::TargetHealth;
+use formwork_api::{FormaPolicy, FormaStack, FormaTarget};
 use formwork_commands::records::reaped::reaped_targets;
 use formwork_commands::records::selection::targets_of_others;
 use formwork_commands::records::stacks::policies::{label_of, named_policies};
@@ -99,30 +98,16 @@ impl InventoryResource {
     }
 }
 
-/// A target, secrets masked.
-#[derive(Clone, Debug)]
-pub struct InventoryTarget {
-    /// Its label.
-    pub label: String,
-    /// The namespace of the types that are deployed to it.
-    pub namespace: String,
-    /// Its configuration.
-    pub config: Json,
-    /// Whether resources are discovered there.
-    pub discoverable: bool,
-    /// Its setting for reaping when it is unreachable; `None` for the default.
-    pub reaping: Option<Json>,
-    /// Whether it can be reached.
-    pub health: TargetHealth,
-}
+/// A target, as a query sees it.
+struct SearchableTarget<'a>(&'a FormaTarget);
 
-impl Searchable for InventoryTarget {
+impl Searchable for SearchableTarget<'_> {
     fn values(&self, field: &str) -> Vec<Cow<'_, str>> {
         match field {
-            "label" => vec![Cow::Borrowed(&*self.label)],
-            "namespace" => vec![Cow::Borrowed(&*self.namespace)],
-            "health" => vec![Cow::Borrowed(self.health.state.name())],
-            "discoverable" => vec![truth(self.discoverable)],
+            "label" => vec![Cow::from(&self.0.label)],
+            "namespace" => vec![Cow::from(&self.0.namespace)],
+            "health" => vec![Cow::from(&self.0.health)],
+            "discoverable" => vec![truth(self.0.discoverable)],
             _ => Vec::new(),
         }
     }
@@ -311,7 +296,7 @@ impl Inventory {
         &'a self,
         principal: &'a Principal,
         request: &'a InventoryQuery,
-    ) -> BoxFuture<'a, Result<Vec<InventoryTarget>, ControlError>> {
+    ) -> BoxFuture<'a, Result<Vec<FormaTarget>, ControlError>> {
         Box::pin(async move {
             let project = authorise::project_of(principal, request.project_id.as_ref())?;
             let query = Query::maybe(request.query.as_deref(), &TARGETS)?;
@@ -324,7 +309,8 @@ impl Inventory {
                     continue;
                 }
                 let target = TargetView::new(&object.sent);
-                targets.push(InventoryTarget {
+                let health = self.health.of_target(&row).await?;
+                targets.push(FormaTarget {
                     label: row.label.to_string(),
                     namespace: target.namespace().unwrap_or_default().to_owned(),
                     config: target.config().unwrap_or_default().masked(),
@@ -333,10 +319,12 @@ impl Inventory {
                         .reaping()
                         .map(|reaping| reaping.masked())
                         .filter(|reaping| !reaping.is_null()),
-                    health: self.health.of_target(&row).await?,
+                    health: health.state.name().to_owned(),
+                    last_seen_at: health.last_seen_at.map(Into::into),
+                    first_unreachable_at: health.unreachable_since.map(Into::into),
                 });
             }
-            targets.retain(|target| query.passes(target));
+            targets.retain(|target| query.passes(&SearchableTarget(target)));
             targets.sort_by(|left, right| left.label.cmp(&right.label));
             Ok(targets)
         })

@@ -14,7 +14,7 @@ pub use extract::{
 };
 pub use graph::FormaGraphs;
 pub use instance_metrics::{InstanceMetrics, Monitoring};
-pub use lists::{InventoryQuery, InventoryResource, InventoryTarget};
+pub use lists::{InventoryQuery, InventoryResource};
 pub use lookups::Lookups;
 
 use formwork_access::authorise;

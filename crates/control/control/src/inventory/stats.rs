@@ -35,7 +35,7 @@ impl Inventory {
             let mut stats = Stats::default();
             let all = Query::default();
             for target in self.targets(principal, &InventoryQuery { project_id, query: None }).await? {
-                *stats.targets.entry(target.health.state.name().to_owned()).or_default() += 1;
+                *stats.targets.entry(target.health).or_default() += 1;
             }
             let reaped = reaped_targets(&self.services, &project).await?;
             for stack in visible_stacks(&self.services, principal, &project, &all, "stack").await? {

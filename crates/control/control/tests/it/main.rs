@@ -135,7 +135,10 @@ impl World {
     }
 
     async fn health(&self) -> HealthState {
-        self.control.inventory.targets(&self.admin, &InventoryQuery::default()).await.unwrap()[0].health.state
+        use HealthState::{Reachable, ReapPending, Reaped, Unknown, Unreachable};
+        let targets = self.control.inventory.targets(&self.admin, &InventoryQuery::default()).await.unwrap();
+        let all = [Unknown, Reachable, Unreachable, ReapPending, Reaped];
+        all.into_iter().find(|state| state.name() == targets[0].health).unwrap()
     }
 }
 

@@ -107,17 +107,7 @@ async fn stacks(Admitted { app, principal, query }: Admitted) -> RouteResult {
 
 async fn targets(Admitted { app, principal, query }: Admitted) -> RouteResult {
     let found = app.control.inventory.targets(&principal, &asked(&query)).await?;
-    let view = |target: control::InventoryTarget| wire::FormaTarget {
-        label: target.label,
-        namespace: target.namespace,
-        config: target.config,
-        discoverable: target.discoverable,
-        reaping: target.reaping,
-        health: target.health.state.name().to_owned(),
-        last_seen_at: target.health.last_seen_at.map(Into::into),
-        first_unreachable_at: target.health.unreachable_since.map(Into::into),
-    };
-    ok(&found.into_iter().map(view).collect::<Vec<_>>())
+    ok(&found)
 }
 
 async fn policies(Admitted { app, principal, query }: Admitted) -> RouteResult {
