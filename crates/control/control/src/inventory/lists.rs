@@ -3,14 +3,14 @@
 use super::Inventory;
 use formwork_access::authorise;
 use formwork_access::stacks::{PLAN, stack_request};
-use formwork_api::{FormaPolicy, FormaStack, FormaTarget};
+use formwork_api::{FormaPolicy, FormaResource, FormaStack, FormaTarget};
 use formwork_commands::records::reaped::reaped_targets;
 use formwork_commands::records::selection::targets_of_others;
 use formwork_commands::records::stacks::policies::{label_of, named_policies};
 use formwork_commands::records::stacks::{StackRecord, counted_rows, visible_stacks};
 use formwork_commands::records::unmanaged::{UnmanagedDoc, found_docs, found_id};
 use formwork_core_model::target::TargetView;
-use formwork_core_model::{Json, NativeId, ProjectId, Row, Timestamp, TypeName, target_stack};
+use formwork_core_model::{Json, ProjectId, Row, Timestamp, target_stack};
 use formwork_deploy::locate::scopes::{ScopeSource, Scopes};
 use formwork_deploy::observe::drift::known_drift::KnownDrift;
 use formwork_deploy::observe::drift::{ResourceDrift, synced_drift};
@@ -38,24 +38,8 @@ pub struct InventoryQuery {
 /// A resource, secrets masked.
 #[derive(Clone, Debug)]
 pub struct InventoryResource {
-    /// The id of its row, or of its discovery record.
-    pub id: String,
-    /// Its stack; `$unmanaged` for a discovered resource.
-    pub stack: String,
-    /// Its label.
-    pub label: String,
-    /// Its type.
-    pub type_name: TypeName,
-    /// Its target.
-    pub target: String,
-    /// The provider's id.
-    pub native_id: Option<NativeId>,
-    /// The name that groups it with others.
-    pub group: Option<String>,
-    /// Whether a forma declares it.
-    pub managed: bool,
-    /// Its properties, as last applied or discovered.
-    pub properties: Json,
+    /// Its identity and its properties, as last applied or discovered.
+    pub resource: FormaResource,
     /// The drift that the last sync found. Only a caller who may plan the stack gets it.
     pub drift: Option<ResourceDrift>,
     /// The time of its last recorded read, for the same callers. For a deleted object, that is when a sync first missed it.
@@ -65,36 +49,34 @@ pub struct InventoryResource {
 impl InventoryResource {
     fn managed(stack: &str, row: &Row) -> Self {
         let object = row.current.as_ref();
-        Self {
+        let resource = FormaResource {
             id: row.id.to_string(),
             stack: stack.to_owned(),
             label: row.label.to_string(),
-            type_name: row.type_name.clone(),
+            type_name: row.type_name.to_string(),
             target: row.target().map_or_default(ToString::to_string),
-            native_id: object.map(|object| object.native_id.clone()),
+            native_id: object.map(|object| object.native_id.to_string()),
             group: group_of(row),
             managed: true,
-            properties: object.map_or_default(|object| object.sent.masked()),
-            drift: None,
-            read_at: None,
-        }
+            properties: object.map(|object| object.sent.masked()).filter(|properties| !properties.is_null()),
+        };
+        Self { resource, drift: None, read_at: None }
     }
 
     /// An unmanaged resource, from its discovery record.
     fn found(project: &ProjectId, doc: UnmanagedDoc) -> Self {
-        Self {
+        let resource = FormaResource {
             id: found_id(project, &doc.target, &doc.type_name, &doc.native_id),
             stack: UNMANAGED.to_owned(),
             label: doc.label,
-            type_name: doc.type_name,
+            type_name: doc.type_name.to_string(),
             target: doc.target.to_string(),
-            native_id: Some(doc.native_id),
+            native_id: Some(doc.native_id.to_string()),
             group: None,
             managed: false,
-            properties: doc.properties.masked(),
-            drift: None,
-            read_at: None,
-        }
+            properties: Some(doc.properties.masked()).filter(|properties| !properties.is_null()),
+        };
+        Self { resource, drift: None, read_at: None }
     }
 }
 
@@ -247,7 +229,7 @@ impl Inventory {
         Box::pin(async move {
             let all = self.resources(principal, &InventoryQuery { project_id, query: None }).await?;
             all.into_iter()
-                .find(|resource| resource.id == id)
+                .find(|listed| listed.resource.id == id)
                 .ok_or_else(|| ControlError::not_found("Resource", id))
         })
     }

@@ -105,7 +105,7 @@ impl World {
         let found = self.control.inventory.resources(&self.admin, &asked).await.unwrap();
         found
             .into_iter()
-            .map(|resource| format!("{}={}", resource.label, resource.native_id.unwrap()))
+            .map(|listed| format!("{}={}", listed.resource.label, listed.resource.native_id.unwrap()))
             .collect()
     }
 

@@ -110,7 +110,8 @@ async fn content_is_not_stored_and_is_listed_as_unknown() {
 
     assert!(!records(&store).await[0].doc.to_string().contains(CANARY));
     let query = InventoryQuery { project_id: None, query: Some("tag:team=web".to_owned()) };
-    let listed = world.control.inventory.resources(&world.admin, &query).await.unwrap().remove(0).properties;
+    let listed = world.control.inventory.resources(&world.admin, &query).await.unwrap().remove(0);
+    let listed = listed.resource.properties.unwrap();
     assert_eq!([&listed["name"], &listed["text"], &listed["environment"]], [&json!("fn"), &mask(), &mask()]);
 }
 

@@ -158,22 +158,11 @@ async fn resource(Admitted { app, principal, query }: Admitted, Id(id): Id) -> R
     ok(&resource_view(found))
 }
 
-fn resource_view(resource: control::InventoryResource) -> wire::ListedResource {
-    let listed = wire::FormaResource {
-        id: resource.id,
-        label: resource.label,
-        type_name: resource.type_name.to_string(),
-        stack: resource.stack,
-        target: resource.target,
-        group: resource.group,
-        native_id: resource.native_id.map(|id| id.to_string()),
-        managed: resource.managed,
-        properties: Some(resource.properties).filter(|properties| !properties.is_null()),
-    };
+fn resource_view(listed: control::InventoryResource) -> wire::ListedResource {
     wire::ListedResource {
-        resource: listed,
-        drift: resource.drift.map(super::drift::resource),
-        read_at: resource.read_at.map(Into::into),
+        resource: listed.resource,
+        drift: listed.drift.map(super::drift::resource),
+        read_at: listed.read_at.map(Into::into),
     }
 }
 

@@ -80,7 +80,7 @@ async fn the_same_id_is_another_object_in_another_place_only() {
     assert_eq!(site.discover(Some("prod")).await[0].type_name.as_str(), NAMED);
     let query = InventoryQuery { project_id: None, query: Some("managed:false".to_owned()) };
     let unmanaged = site.control.inventory.resources(&site.admin, &query).await.unwrap();
-    assert_eq!(unmanaged[0].type_name.as_str(), NAMED);
+    assert_eq!(unmanaged[0].resource.type_name, NAMED);
 
     let prod = forma("prod", &[target("prod", "b")], &data);
     assert_eq!(shown_as(&site.converge(prod.clone()).await, ShownAction::Adopt), ["data"]);
