@@ -140,4 +140,4 @@ pub use overview::{
     GraphQuery, LastOperation, Overview, ResourceFilter, StackFilter, StackNames, StackStatus, StackSummary,
     StateGraph, StateNode, VisibleStack,
 };
-pub use rules::{Replay, ReplayedOperation, Rules};
+pub use rules::Rules;

@@ -4,8 +4,6 @@
 
 mod replay;
 
-pub use replay::{Replay, ReplayedOperation};
-
 use formwork_access::authorise::{self, AccessRequest};
 use formwork_access::{Authoriser, projects};
 use formwork_core_model::{Diagnostic, Json, ProjectId, sha256_hex};
@@ -76,13 +74,14 @@ impl Rules {
         project: Option<&'a ProjectId>,
         name: &'a str,
         source: String,
-    ) -> BoxFuture<'a, Result<(StoredRule, Vec<Diagnostic>), ControlError>> {
+    ) -> BoxFuture<'a, Result<(StoredRule, Vec<String>), ControlError>> {
         Box::pin(async move {
             let project = self.authoriser.project_to_write(principal, project, STORE).await?;
             let permit =
                 self.authoriser.permit(principal, &request(STORE, &project, name).for_admins(), name).await?;
             let loaded = self.pipeline.rules.load_rule(name, &source).await?;
-            let warnings = self.pipeline.rules.check_names(name, &*loaded).await;
+            let warnings =
+                self.pipeline.rules.check_names(name, &*loaded).await.iter().map(warning).collect();
             let settings = loaded.settings().clone();
             let detail =
                 serde_json::json!({ "sha256": sha256_hex(source.as_bytes()), "rejects": settings.rejects });
@@ -141,4 +140,9 @@ impl Rules {
 /// The access request for an action on the rule with this name.
 fn request<'a>(action: &'a str, project: &'a ProjectId, name: &str) -> AccessRequest<'a> {
     AccessRequest::new(action, project, Srn::new(project, "rule", name))
+}
+
+/// A diagnostic's message, followed by its hint.
+fn warning(found: &Diagnostic) -> String {
+    found.hint.as_ref().map_or_else(|| found.message.clone(), |hint| format!("{}; {hint}", found.message))
 }

@@ -1,9 +1,10 @@
 //! Runs a rule over the plans of past operations.
 
-use super::{Rules, TEST, request};
+use super::{Rules, TEST, request, warning};
 use formwork_access::authorise;
 use formwork_access::operations::{may_see_values, stacks_of};
-use formwork_core_model::{Diagnostic, OperationId, OperationRecord, ProjectId, Severity, Timestamp};
+use formwork_api::{Detail, RuleTest, TestedOperation};
+use formwork_core_model::{Diagnostic, OperationRecord, ProjectId, Severity};
 use formwork_deploy::shared::history::{HistorySubject, Provenance, read_entry};
 use formwork_deploy::shared::secrets::later_secrets::{Scan, conceal_plan};
 use formwork_identity::Principal;
@@ -24,44 +25,9 @@ const MAX_DIAGNOSTICS: usize = 5;
 /// The time after which no further plan is judged.
 const TIME_LIMIT: Duration = Duration::from_secs(60);
 
-/// The effect that a rule would have had. It counts only operations whose plans the caller may see.
-#[derive(Clone, Debug, Default)]
-pub struct Replay {
-    /// The number of operations that were judged.
-    pub operations: usize,
-    /// The number of their changes that have one of the rule's types and actions.
-    pub changes: usize,
-    /// The number of operations that it would have stopped.
-    pub stopped: usize,
-    /// The number of other operations that it would have warned of.
-    pub warned: usize,
-    /// The number of further operations whose plans are no longer stored.
-    pub skipped: usize,
-    /// Whether older operations were left out, because of the limit on their number or on time.
-    pub more: bool,
-    /// The newest of the operations that it would have stopped or warned of.
-    pub found: Vec<ReplayedOperation>,
-    /// The warnings of the names that no schema has.
-    pub warnings: Vec<Diagnostic>,
-}
-
-/// An operation that a rule would have stopped or warned of.
-#[derive(Clone, Debug)]
-pub struct ReplayedOperation {
-    /// Its id.
-    pub id: OperationId,
-    /// When it began.
-    pub started_at: Timestamp,
-    /// Its stacks, or its formation.
-    pub stacks: Vec<String>,
-    /// Whether it would have been stopped.
-    pub is_stopped: bool,
-    /// The first errors, or else the first warnings.
-    pub diagnostics: Vec<Diagnostic>,
-}
-
 impl Rules {
-    /// Runs a rule over the newest operations of a project, at most `limit`. Nothing is changed.
+    /// Runs a rule over the newest operations of a project, at most `limit`. Nothing is changed. Only operations whose
+    /// plans the caller may see are counted.
     ///
     /// # Errors
     /// `FORBIDDEN`; `VALIDATION_FAILED` for a text that is not a rule, or a limit that is out of range.
@@ -72,7 +38,7 @@ impl Rules {
         name: &'a str,
         source: &'a str,
         limit: usize,
-    ) -> BoxFuture<'a, Result<Replay, ControlError>> {
+    ) -> BoxFuture<'a, Result<RuleTest, ControlError>> {
         Box::pin(async move {
             let project = authorise::project_of(principal, project)?;
             authorise::check_allowed(principal, &request(TEST, &project, "*"))?;
@@ -80,10 +46,11 @@ impl Rules {
                 return Err(ControlError::validation(format!("`limit` must be from 1 to {MAX_REPLAYED}")));
             }
             let rule = self.pipeline.rules.load_rule(name, source).await?;
-            let mut replay = Replay::default();
+            let mut replay = RuleTest { name: name.to_owned(), ..RuleTest::default() };
             let mut before = None;
             let mut spent = Duration::ZERO;
-            replay.warnings = self.pipeline.rules.check_names(name, &*rule).await;
+            replay.warnings =
+                self.pipeline.rules.check_names(name, &*rule).await.iter().map(warning).collect();
             let known = self.pipeline.rules.known_types();
             let mut rule_context = self.pipeline.rules.rule_context(&project).await?;
             let mut scan = Scan::default();
@@ -95,7 +62,7 @@ impl Rules {
                 let records = batch.into_iter().filter_map(|(_, record)| record.ok());
                 for record in records.filter(|record| may_see_values(principal, record)) {
                     if replay.operations + replay.skipped == limit || spent > TIME_LIMIT {
-                        return Ok(Replay { more: true, ..replay });
+                        return Ok(RuleTest { more: true, ..replay });
                     }
                     let began = Instant::now();
                     match self.services.reader.plan(&record.id).await? {
@@ -110,7 +77,7 @@ impl Rules {
                                 .rules
                                 .replay_rule(name, &*rule, &known, &plan, &rule_context)
                                 .await;
-                            replay.add(&record, changes, diagnostics);
+                            count(&mut replay, &record, changes, diagnostics);
                         }
                         None => replay.skipped += 1,
                     }
@@ -128,30 +95,28 @@ impl Rules {
     }
 }
 
-impl Replay {
-    /// Counts one operation. `changes` is the number of its changes that the rule selected.
-    fn add(&mut self, record: &OperationRecord, changes: usize, mut diagnostics: Vec<Diagnostic>) {
-        self.operations += 1;
-        self.changes += changes;
-        if diagnostics.is_empty() {
-            return;
-        }
-        let is_stopped = diagnostics.iter().any(|diagnostic| diagnostic.severity == Severity::Error);
-        if is_stopped {
-            self.stopped += 1;
-        } else {
-            self.warned += 1;
-        }
-        if self.found.len() < MAX_LISTED {
-            diagnostics.retain(|diagnostic| !is_stopped || diagnostic.severity == Severity::Error);
-            diagnostics.truncate(MAX_DIAGNOSTICS);
-            self.found.push(ReplayedOperation {
-                id: record.id.clone(),
-                started_at: record.started_at,
-                stacks: stacks_of(record).map(str::to_owned).collect(),
-                is_stopped,
-                diagnostics,
-            });
-        }
+/// Counts one operation. `changes` is the number of its changes that the rule selected.
+fn count(replay: &mut RuleTest, record: &OperationRecord, changes: usize, mut diagnostics: Vec<Diagnostic>) {
+    replay.operations += 1;
+    replay.changes += changes;
+    if diagnostics.is_empty() {
+        return;
+    }
+    let is_stopped = diagnostics.iter().any(|diagnostic| diagnostic.severity == Severity::Error);
+    if is_stopped {
+        replay.stopped += 1;
+    } else {
+        replay.warned += 1;
+    }
+    if replay.found.len() < MAX_LISTED {
+        diagnostics.retain(|diagnostic| !is_stopped || diagnostic.severity == Severity::Error);
+        diagnostics.truncate(MAX_DIAGNOSTICS);
+        replay.found.push(TestedOperation {
+            operation_id: record.id.to_string(),
+            started_at: record.started_at.into(),
+            stacks: stacks_of(record).map(str::to_owned).collect(),
+            stopped: is_stopped,
+            details: diagnostics.iter().map(Detail::from).collect(),
+        });
     }
 }

@@ -8,8 +8,8 @@ use axum::extract::Request;
 use axum::http::StatusCode;
 use axum::response::IntoResponse as _;
 use formwork_api as wire;
-use formwork_control::{Gate, ReplayedOperation, StoredRule};
-use formwork_core_model::{Diagnostic, ProjectId};
+use formwork_control::{Gate, StoredRule};
+use formwork_core_model::ProjectId;
 
 const STORE: &str = "rules:StoreRule";
 
@@ -54,9 +54,7 @@ async fn store(Admitted { app, principal, .. }: Admitted, request: Request) -> R
     let project = body.project_id.map(ProjectId::from);
     let (rule, warnings) =
         app.control.rules.store(&principal, project.as_ref(), &body.name, body.source).await?;
-    let mut stored = view(body.name, rule);
-    stored.warnings = warnings.iter().map(warning).collect();
-    ok(&stored)
+    ok(&wire::Rule { warnings, ..view(body.name, rule) })
 }
 
 async fn remove(Admitted { app, principal, query }: Admitted, Id(name): Id) -> RouteResult {
@@ -69,20 +67,7 @@ async fn test(Admitted { app, principal, .. }: Admitted, request: Request) -> Ro
     let body: wire::TestRule = BodyReader::open(app.options.body).read(&app, &principal, request).await?;
     let project = body.project_id.map(ProjectId::from);
     let limit = body.limit.unwrap_or(TESTED);
-    let replay =
-        app.control.rules.replay(&principal, project.as_ref(), &body.name, &body.source, limit).await?;
-    let view = wire::RuleTest {
-        warnings: replay.warnings.iter().map(warning).collect(),
-        name: body.name,
-        operations: replay.operations,
-        changes: replay.changes,
-        stopped: replay.stopped,
-        warned: replay.warned,
-        skipped: replay.skipped,
-        more: replay.more,
-        found: replay.found.into_iter().map(tested).collect(),
-    };
-    ok(&view)
+    ok(&app.control.rules.replay(&principal, project.as_ref(), &body.name, &body.source, limit).await?)
 }
 
 fn view(name: String, rule: StoredRule) -> wire::Rule {
@@ -94,21 +79,5 @@ fn view(name: String, rule: StoredRule) -> wire::Rule {
         stored_at: rule.stored_at.into(),
         level: String::from(if rule.rejects { "reject" } else { "warn" }),
         ..Default::default()
-    }
-}
-
-/// A diagnostic's message, followed by its hint.
-fn warning(found: &Diagnostic) -> String {
-    found.hint.as_ref().map_or_else(|| found.message.clone(), |hint| format!("{}; {hint}", found.message))
-}
-
-/// The view of an operation that a rule was tested against.
-fn tested(operation: ReplayedOperation) -> wire::TestedOperation {
-    wire::TestedOperation {
-        operation_id: operation.id.to_string(),
-        started_at: operation.started_at.into(),
-        stacks: operation.stacks,
-        stopped: operation.is_stopped,
-        details: operation.diagnostics.iter().map(crate::failure::detail).collect(),
     }
 }
