@@ -24,11 +24,7 @@ pub(super) fn apply(names: &[String], rows: &[Row], desired: &mut Desired) -> Re
         };
         for row in rows.iter().filter(|row| row.stack == stack.id && row.is_live() && !is_declared(row)) {
             removed.push((at, &row.id));
-            addresses.push(Address {
-                stack: &stack.key.name,
-                type_name: row.type_name.as_str(),
-                label: row.label.as_str(),
-            });
+            addresses.push(Address::from_row(&stack.key.name, row));
         }
     }
     let found =

@@ -1,7 +1,7 @@
 //! How a user names one resource: `LABEL`, `STACK/LABEL` or `STACK/TYPE/LABEL`.
 
 use formwork_core_model::group::module_call_type;
-use formwork_core_model::{Suggest, name_problem};
+use formwork_core_model::{Row, Suggest, name_problem};
 use formwork_rules::ObjectAddress;
 use formwork_services::error::ControlError;
 
@@ -16,7 +16,12 @@ pub struct Address<'a> {
     pub label: &'a str,
 }
 
-impl Address<'_> {
+impl<'a> Address<'a> {
+    /// The address of a row in the stack with this label.
+    pub(crate) fn from_row(stack: &'a str, row: &'a Row) -> Self {
+        Self { stack, type_name: row.type_name.as_str(), label: row.label.as_str() }
+    }
+
     /// The longest form. Labels and stacks may contain slashes, so names are compared whole and never split.
     pub(crate) fn full(&self) -> String {
         format!("{}/{}/{}", self.stack, self.type_name, self.label)

@@ -154,14 +154,8 @@ impl Formae {
                 }
             }
         }
-        let addresses: Vec<Address<'_>> = generators
-            .iter()
-            .map(|(stack, row)| Address {
-                stack,
-                type_name: row.type_name.as_str(),
-                label: row.label.as_str(),
-            })
-            .collect();
+        let addresses: Vec<Address<'_>> =
+            generators.iter().map(|(stack, row)| Address::from_row(stack, row)).collect();
         let position = find(name, &addresses, "among the applied generators")?;
         Ok(generators.swap_remove(position))
     }

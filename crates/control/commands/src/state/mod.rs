@@ -58,7 +58,7 @@ pub type ListedRow = (String, Row);
 
 /// The stack, type and label of a listed row.
 pub(crate) fn address((stack, row): &ListedRow) -> Address<'_> {
-    Address { stack, type_name: row.type_name.as_str(), label: row.label.as_str() }
+    Address::from_row(stack, row)
 }
 
 /// The row that an address matches. It may end with `@TARGET`, since a move between targets that stopped halfway leaves
@@ -395,8 +395,7 @@ impl Formae {
                 if stack != TARGET_STACK && !caller.sees_stack(stack) {
                     referrers.push(HIDDEN_RESOURCE.to_owned());
                 } else if row.references.iter().any(|id| going.contains(id) && !ordering.contains(id)) {
-                    let address =
-                        Address { stack, type_name: row.type_name.as_str(), label: row.label.as_str() };
+                    let address = Address::from_row(stack, row);
                     referrers.push(format!("`{}`", address.full()));
                 } else {
                     dependents.push((stack.as_str(), row));

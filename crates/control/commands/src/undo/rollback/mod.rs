@@ -180,5 +180,5 @@ fn named(changes: &Changes, name: &str, request: &RollBack) -> Result<RowId, Con
 }
 
 fn address_of<'a>(row: &'a Row, request: &'a RollBack) -> Address<'a> {
-    Address { stack: &request.stack, type_name: row.type_name.as_str(), label: row.label.as_str() }
+    Address::from_row(&request.stack, row)
 }
