@@ -75,7 +75,7 @@ pub(crate) fn unusable_types<'p>(catalog: &TypeCatalog, plan: &'p Plan) -> Vec<(
 }
 
 /// The desired state of a forma, for a request that does not apply it.
-pub(crate) fn lower_forma(forma: &Forma, project: &ProjectId, mode: Mode, catalog: &TypeCatalog) -> Desired {
+pub fn lower_forma(forma: &Forma, project: &ProjectId, mode: Mode, catalog: &TypeCatalog) -> Desired {
     desired(forma, &DesireRequest { project, mode, on_failure: OnFailure::Continue, catalog })
 }
 

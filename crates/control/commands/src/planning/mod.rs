@@ -37,6 +37,8 @@ pub(crate) mod targets;
 pub(crate) mod terraform;
 pub(crate) mod validate;
 
+pub use common::lower_forma;
+
 use cascade::Cascade;
 use common::request_from_rows;
 use formwork_core_model::{

@@ -5,13 +5,13 @@
 use formwork_access::authorise;
 use formwork_access::projects::check_project_exists;
 use formwork_api::{Graph, GraphEdge, GraphNode};
-use formwork_commands::planning::{FormaPlanInput, FormaPlanner, referred};
+use formwork_commands::planning::{FormaPlanInput, FormaPlanner, lower_forma, referred};
 use formwork_core_model::{
-    Action, Desired, EdgeKind, Mode, OnFailure, Plan, ProjectId, RefTarget, Row, RowRef, Step, StepId,
-    is_target_stack, target_stack,
+    Action, Desired, EdgeKind, Mode, Plan, ProjectId, RefTarget, Row, RowRef, Step, StepId, is_target_stack,
+    target_stack,
 };
 use formwork_deploy::authorise::Purpose;
-use formwork_forma_model::{DesireRequest, Forma, desired, stack_id};
+use formwork_forma_model::{Forma, stack_id};
 use formwork_identity::Principal;
 use formwork_services::error::ControlError;
 use formwork_services::services::Services;
@@ -80,15 +80,7 @@ impl FormaGraphs {
             let project = authorise::project_of(principal, project)?;
             let caller = self.planner.authorise(principal, &project, Purpose::Plan, forma).await?;
             check_project_exists(&self.services, &project).await?;
-            let mut desired = desired(
-                forma,
-                &DesireRequest {
-                    project: &project,
-                    mode: Mode::Reconcile,
-                    on_failure: OnFailure::Continue,
-                    catalog: &*self.services.catalog,
-                },
-            );
+            let mut desired = lower_forma(forma, &project, Mode::Reconcile, &self.services.catalog);
             caller
                 .authorise_declared(&desired, &self.services.reader.rows(&target_stack(&project)).await?)
                 .await?;
