@@ -52,6 +52,11 @@ impl Desired {
     pub fn resources(&self) -> impl Iterator<Item = &ResourceDesired> + Clone {
         self.stacks.iter().flat_map(|stack| &stack.resources)
     }
+
+    /// The resources of all stacks, to be changed.
+    pub fn resources_mut(&mut self) -> impl Iterator<Item = &mut ResourceDesired> {
+        self.stacks.iter_mut().flat_map(|stack| &mut stack.resources)
+    }
 }
 
 impl StackDesired {

@@ -110,13 +110,7 @@ impl ApplyPlanner {
         input: &mut FormaPlanInput,
         instances: &Instances,
     ) -> Result<bool, ControlError> {
-        if input
-            .desired
-            .stacks
-            .iter()
-            .flat_map(|stack| &stack.resources)
-            .all(|resource| resource.import.is_none())
-        {
+        if input.desired.resources().all(|resource| resource.import.is_none()) {
             return Ok(false);
         }
         let mut rows = input.rows.clone();
@@ -167,8 +161,7 @@ impl ApplyPlanner {
             {
                 continue;
             }
-            let resources = desired.stacks.iter().flat_map(|stack| &stack.resources);
-            let there = resources.filter(|resource| {
+            let there = desired.resources().filter(|resource| {
                 resource.import.is_some()
                     && resource.target.as_ref().is_some_and(|at| at.as_str() == target.label.as_str())
             });
@@ -197,9 +190,7 @@ impl ApplyPlanner {
 /// must agree.
 fn conceal_target_secrets(imports: &mut Imports, desired: &Desired, key: &InstanceKey) {
     let mut by_target: BTreeMap<&str, SecretIndex> = BTreeMap::new();
-    for target in
-        desired.stacks.iter().flat_map(|stack| &stack.resources).filter(|resource| resource.is_target())
-    {
+    for target in desired.resources().filter(|resource| resource.is_target()) {
         let secrets = by_target.entry(target.label.as_str()).or_insert_with(|| SecretIndex::new(key));
         target.properties.for_each_leaf(&mut |_, leaf| {
             if let ExprLeaf::Secret(secret) = leaf {

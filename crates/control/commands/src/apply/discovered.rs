@@ -66,7 +66,7 @@ impl ApplyPlanner {
             .imports(caller, desired, &input.rows, &Instances::new(), known, &input.provider_plan_cache.fresh)
             .await?;
         // An object that was deleted since discovery cannot be adopted, so it is created.
-        for resource in desired.stacks.iter_mut().flat_map(|stack| &mut stack.resources) {
+        for resource in desired.resources_mut() {
             let Some(key) = ImportKey::from_resource(resource) else { continue };
             if matches!(input.imports.get(&key), Some(Import::Gone(_))) {
                 input.imports.remove(&key);

@@ -31,8 +31,7 @@ impl ApplyPlanner {
             return Ok(());
         }
         let mut wanted = BTreeSet::new();
-        let resources = input.desired.stacks.iter().flat_map(|stack| &stack.resources);
-        for (resource, at) in resources.zip(matched_rows(&input.request(&self.planner))) {
+        for (resource, at) in input.desired.resources().zip(matched_rows(&input.request(&self.planner))) {
             let Some(row) = at.map(|at| &input.rows[at]) else { continue };
             let sent = row.current.as_ref().and_then(|object| object.sent.members()).unwrap_or_default();
             if defaults.contains_key(&resource.path)
@@ -62,12 +61,7 @@ impl ApplyPlanner {
         } else {
             BTreeMap::new()
         };
-        let patched: BTreeSet<_> = desired
-            .stacks
-            .iter()
-            .flat_map(|stack| &stack.resources)
-            .map(|resource| resource.label.clone())
-            .collect();
+        let patched: BTreeSet<_> = desired.resources().map(|resource| resource.label.clone()).collect();
         for stack in desired.stacks.iter_mut().filter(|stack| stack.ownership == Ownership::Additive) {
             for resource in &mut stack.resources {
                 let type_name = resource.type_name.clone();

@@ -189,7 +189,7 @@ fn unpatched_rows(desired: &Desired, rows: &[Row]) -> BTreeSet<RowId> {
         return BTreeSet::new();
     }
     let mut labels: BTreeSet<Label> = BTreeSet::new();
-    for resource in desired.stacks.iter().flat_map(|stack| &stack.resources) {
+    for resource in desired.resources() {
         labels.insert(resource.label.clone());
         labels.extend(resource.alias.clone());
         referred_by(&resource.properties, &mut |_, _, label| {

@@ -145,7 +145,7 @@ pub fn referred(desired: &Desired) -> KnownStacks {
             known.insert(key.clone(), stack_id(&desired.project, &key.name));
         }
     };
-    for resource in desired.stacks.iter().flat_map(|stack| &stack.resources) {
+    for resource in desired.resources() {
         references_in(&resource.properties).for_each(|reference| add(&reference.to));
         resource.dependencies().for_each(|(on, _)| add(&on));
     }

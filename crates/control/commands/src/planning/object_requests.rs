@@ -74,7 +74,7 @@ pub(crate) fn requested(
 /// As [`in_call`].
 pub(crate) fn apply(forma: &Forma, decisions: &Decisions, desired: &mut Desired) -> Result<(), ControlError> {
     for (at, requested) in requested(forma, decisions)? {
-        let mut resources = desired.stacks.iter_mut().flat_map(|stack| &mut stack.resources);
+        let mut resources = desired.resources_mut();
         if let Some(resource) = resources.find(|resource| resource.path == forma.resources[at].path) {
             resource.handling.requested = Some(Arc::new(requested));
         }

@@ -145,7 +145,7 @@ pub(crate) fn narrowed(forma: &Forma, decisions: &Decisions) -> Result<Option<Fo
 pub(crate) fn apply(forma: &Forma, desired: &mut Desired) -> Result<Option<Diagnostic>, ControlError> {
     let replaced: BTreeSet<&Path> =
         replaced(forma)?.into_iter().map(|at| &forma.resources[at].path).collect();
-    for resource in desired.stacks.iter_mut().flat_map(|stack| &mut stack.resources) {
+    for resource in desired.resources_mut() {
         if replaced.contains(&resource.path) {
             formwork_planner::request_replacement(&mut resource.handling);
         }

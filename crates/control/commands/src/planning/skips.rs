@@ -57,8 +57,7 @@ impl FormaPlanner {
         input.skips = with_dependents(&input.request(self)).map_err(ControlError::validation)?;
         input.rows.clear();
 
-        let resources = input.desired.stacks.iter_mut().flat_map(|stack| &mut stack.resources);
-        for (resource, alias) in resources.zip(decisions.aliases) {
+        for (resource, alias) in input.desired.resources_mut().zip(decisions.aliases) {
             if alias.is_some() {
                 resource.alias = alias;
             }

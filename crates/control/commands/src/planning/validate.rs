@@ -35,8 +35,7 @@ pub(crate) fn check_valid(
             found.push(problem.at(place));
         }
     }
-    let mut resources = desired.stacks.iter().flat_map(|stack| &stack.resources);
-    if let Some(call) = resources.find(|resource| is_module_call(&resource.type_name))
+    if let Some(call) = desired.resources().find(|resource| is_module_call(&resource.type_name))
         && services.catalog.get(&call.type_name).is_none()
     {
         found.push(no_terraform(call).at(forma.source_map.place(&call.path)));
@@ -89,7 +88,7 @@ fn rule_violations(
 ) -> Diagnostics {
     let mut found = Diagnostics::default();
     let mut reported = BTreeSet::new();
-    for resource in desired.stacks.iter().flat_map(|stack| &stack.resources) {
+    for resource in desired.resources() {
         let Some(rules) = catalog.get(&resource.type_name) else { continue };
         if let Some(why) = rules.unavailable() {
             if reported.insert(why.to_owned()) {

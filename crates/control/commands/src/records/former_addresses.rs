@@ -168,8 +168,7 @@ impl FoundAliases {
     /// Sets them in the desired state for which they were found. Returns whether there are any.
     pub(crate) fn add_to(mut self, desired: &mut Desired) -> bool {
         let has_any = !self.0.is_empty();
-        let resources = desired.stacks.iter_mut().flat_map(|stack| &mut stack.resources);
-        for (position, resource) in resources.enumerate() {
+        for (position, resource) in desired.resources_mut().enumerate() {
             if let Some(alias) = self.0.remove(&position) {
                 resource.alias = Some(alias);
             }

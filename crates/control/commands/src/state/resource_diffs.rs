@@ -191,7 +191,7 @@ fn lift_safeguards(input: &mut FormaPlanInput) -> BTreeSet<RowId> {
         }
         is_protected
     };
-    for resource in input.desired.stacks.iter_mut().flat_map(|stack| &mut stack.resources) {
+    for resource in input.desired.resources_mut() {
         resource.import = None;
         lift(&mut resource.deletion_policy);
     }

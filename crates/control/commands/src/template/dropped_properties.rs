@@ -68,8 +68,7 @@ pub(super) fn keep_write_only(
     catalog: &TypeCatalog,
 ) -> KeptSecrets {
     let mut kept = KeptSecrets::default();
-    let resources = desired.stacks.iter_mut().flat_map(|stack| &mut stack.resources);
-    for (resource, row) in resources.zip(&earlier.rows) {
+    for (resource, row) in desired.resources_mut().zip(&earlier.rows) {
         let Some(row) = row else { continue };
         let (Some(rules), Some(object)) = (catalog.get(&resource.type_name), &row.current) else { continue };
         let is_gone = matches!(observed.get(&row.id), Some(Observation::Gone { .. }));
@@ -102,8 +101,7 @@ pub(super) fn mark_for_removal(
     catalog: &TypeCatalog,
 ) -> Result<(), ControlError> {
     let mut found = Diagnostics::default();
-    let resources = desired.stacks.iter_mut().flat_map(|stack| &mut stack.resources);
-    for (resource, row) in resources.zip(&earlier.rows) {
+    for (resource, row) in desired.resources_mut().zip(&earlier.rows) {
         let Some(row) = row else { continue };
         let Omitted { dropped, staying } = omitted(resource, earlier, row, catalog);
         // Full ownership removes every omitted property, so it is safe only if none must stay.

@@ -39,8 +39,7 @@ pub(super) fn warnings(
         .filter_map(|step| step.row.existing())
         .collect();
     let mut warnings = KeptWarnings::default();
-    let resources = desired.stacks.iter().flat_map(|stack| &stack.resources);
-    for (resource, row) in resources.zip(&earlier.rows) {
+    for (resource, row) in desired.resources().zip(&earlier.rows) {
         let Some(row) = row.filter(|row| !renewed.contains(&row.id)) else { continue };
         let (Some(rules), Some(object)) = (catalog.get(&resource.type_name), &row.current) else { continue };
         let keeps_all = rules_if_keeping(row, catalog).is_some();
@@ -99,8 +98,7 @@ pub(super) fn lost_secrets(
     catalog: &TypeCatalog,
 ) -> Vec<Diagnostic> {
     let mut warnings = Vec::new();
-    let resources = desired.stacks.iter().flat_map(|stack| &stack.resources);
-    for (resource, row) in resources.zip(&earlier.rows) {
+    for (resource, row) in desired.resources().zip(&earlier.rows) {
         let Some(object) = row.and_then(|row| row.current.as_ref()) else { continue };
         let Some(rules) = catalog.get(&resource.type_name).filter(|rules| rules.target_namespace().is_some())
         else {
@@ -128,7 +126,7 @@ pub(super) fn lost_secrets(
 /// One warning for each `sub` that keeps its whole value for lack of a parameter, although its other parts may have changed.
 pub(super) fn kept_texts(desired: &Desired, template: &Json, earlier: &Json) -> Vec<Diagnostic> {
     let mut warnings = Vec::new();
-    for resource in desired.stacks.iter().flat_map(|stack| &stack.resources) {
+    for resource in desired.resources() {
         resource.properties.for_each_leaf(&mut |path, leaf| {
             if !matches!(leaf, ExprLeaf::KeepPrevious) {
                 return;

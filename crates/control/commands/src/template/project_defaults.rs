@@ -41,9 +41,8 @@ impl Formations {
 
 /// Warnings for the resources that inherit the default model route of their project.
 pub(crate) fn inherited_model_warnings(desired: &Desired) -> Vec<Diagnostic> {
-    let resources = desired.stacks.iter().flat_map(|stack| &stack.resources);
     let inheriting =
-        resources.filter(|resource| lacks_model_binding(&resource.type_name, &resource.properties));
+        desired.resources().filter(|resource| lacks_model_binding(&resource.type_name, &resource.properties));
     let taken = inheriting.map(|resource| {
         let message = format!(
             "'{}' names no {}: it inherits the default model route of its project, which must have one",

@@ -41,23 +41,15 @@ impl Formations {
                 .is_some_and(|(config, before)| changed_keys(&config, &before, &self.services.key).is_empty())
                 && objects.any(|object| object.target.name.as_str() == target.label.as_str())
         };
-        let resources = desired.stacks.iter().flat_map(|stack| &stack.resources);
-        let found = self.templates.misconfigured_targets(
-            desired,
-            resources.filter(|resource| resource.is_target() && !is_proven(resource)),
-        );
+        let unproven = desired.resources().filter(|resource| resource.is_target() && !is_proven(resource));
+        let found = self.templates.misconfigured_targets(desired, unproven);
         if found.has_errors() { Err(ControlError::invalid_template(&found)) } else { Ok(()) }
     }
 
     /// Marks the configuration keys whose change replaces each declared target: every changed key that the plugin does
     /// not declare as updatable.
     pub(super) fn mark_target_replacements(&self, desired: &mut Desired, rows: &[Row]) {
-        for target in desired
-            .stacks
-            .iter_mut()
-            .flat_map(|stack| &mut stack.resources)
-            .filter(|resource| resource.is_target())
-        {
+        for target in desired.resources_mut().filter(|resource| resource.is_target()) {
             let row = rows.iter().find(|row| row.label == target.label && row.type_name == target.type_name);
             let Some(object) = row.and_then(|row| row.current.as_ref()) else { continue };
             let Some(config) = target.as_target().config() else { continue };
@@ -82,7 +74,7 @@ impl Formations {
     ) -> Result<(), ControlError> {
         let leaving = leaving(plan);
         let mut found = Diagnostics::default();
-        for target in desired.stacks.iter().flat_map(|stack| &stack.resources) {
+        for target in desired.resources() {
             if target.handling.fixed.is_empty() || !target.is_target() {
                 continue;
             }

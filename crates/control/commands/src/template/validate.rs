@@ -154,11 +154,12 @@ impl Templates {
         };
         found.extend(inherited_model_warnings(&desired));
         found.extend(formwork_platform::models::ignored_temperatures(&desired));
-        let resources = || desired.stacks.iter().flat_map(|stack| &stack.resources);
-        found.extend(self.misconfigured_targets(&desired, resources()).iter().cloned());
+        found.extend(self.misconfigured_targets(&desired, desired.resources()).iter().cloned());
         // Only the resources of plugins have a target.
-        let asked: Vec<_> =
-            resources().filter(|resource| handlers == Handlers::Asked || resource.target.is_some()).collect();
+        let asked: Vec<_> = desired
+            .resources()
+            .filter(|resource| handlers == Handlers::Asked || resource.target.is_some())
+            .collect();
         let takes_handlers = asked.iter().any(|resource| {
             let rules = self.services.catalog.get(&resource.type_name);
             self.services.catalog.is_outside(&resource.type_name)

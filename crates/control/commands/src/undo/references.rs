@@ -30,8 +30,7 @@ impl Undoer<'_> {
         input: &mut FormaPlanInput,
         adjustments: &mut Adjustments,
     ) -> ChangedReferences {
-        let resources = input.desired.stacks.iter().flat_map(|stack| &stack.resources);
-        if resources.into_iter().all(|resource| references_in(&resource.properties).next().is_none()) {
+        if input.desired.resources().all(|resource| references_in(&resource.properties).next().is_none()) {
             return ChangedReferences::default();
         }
         let declared = input.desired.clone();

@@ -61,7 +61,7 @@ pub(super) fn keep_later_changes(
     adjustments: &mut Adjustments,
     catalog: &TypeCatalog,
 ) {
-    for resource in input.desired.stacks.iter_mut().flat_map(|stack| &mut stack.resources) {
+    for resource in input.desired.resources_mut() {
         if let Some(row) = source_row(resource)
             && let Some(Observation::Present { properties, .. }) = input.observed.get(&row)
             && let (Some(change), Some(adjustment)) = (changes.get_mut(&row), adjustments.get_mut(&row))

@@ -1,6 +1,5 @@
 //! Finds the rotations that are due or unfinished, and adds them to the input of a plan.
 
-use super::resources;
 use super::secret_only_stores::publishes;
 use crate::planning::{FormaPlanInput, FormaPlanner};
 use crate::records::stacks::name_of_stack;
@@ -68,7 +67,7 @@ impl FormaPlanner {
     ) -> Result<Vec<PendingRotation>, ControlError> {
         let now = self.services.clock.now();
         let mut pending = self.unfinished_elsewhere(caller, input).await?;
-        if !resources(&input.desired).any(|resource| is_generator(&resource.type_name)) {
+        if !input.desired.resources().any(|resource| is_generator(&resource.type_name)) {
             return Ok(pending);
         }
         let mut matched = matched_rows(&input.request(self)).into_iter();

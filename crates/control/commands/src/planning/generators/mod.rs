@@ -92,7 +92,7 @@ impl FormaPlanner {
     pub(super) async fn prepare_generated(&self, input: &mut FormaPlanInput) -> Result<(), ControlError> {
         let has_texts = |row: &Row| row.declared_metadata().texts_slot().is_some();
         let is_concerned = input.rows.iter().any(|row| is_generator(&row.type_name) || has_texts(row))
-            || resources(&input.desired).any(|resource| {
+            || input.desired.resources().any(|resource| {
                 is_generator(&resource.type_name)
                     || resource.metadata.texts_slot().is_some()
                     || texts::has_secret_text(resource)
@@ -120,8 +120,7 @@ impl FormaPlanner {
 /// row.
 fn set_generations(input: &mut FormaPlanInput, matched: &[Option<usize>]) {
     let FormaPlanInput { desired, rows, observed, rotations, view, .. } = input;
-    let resources = desired.stacks.iter_mut().flat_map(|stack| &mut stack.resources);
-    for (resource, position) in resources.zip(matched) {
+    for (resource, position) in desired.resources_mut().zip(matched) {
         if !is_generator(&resource.type_name) {
             continue;
         }
@@ -183,10 +182,6 @@ pub(crate) fn keep_settings(earlier: &mut ResourceDesired, present: &Stored) -> 
     true
 }
 
-fn resources(desired: &Desired) -> impl Iterator<Item = &ResourceDesired> {
-    desired.stacks.iter().flat_map(|stack| &stack.resources)
-}
-
 /// The path and the place of a property in the source. A resource that the source does not declare has only its label.
 fn locate(desired: &Desired, resource: &ResourceDesired, path: &Path) -> (Path, Option<SourceRange>) {
     if resource.handling.follows.is_some() {
@@ -214,7 +209,7 @@ async fn add_dummy_values(
     catalog: &TypeCatalog,
 ) -> Result<(), ControlError> {
     let wanted = asked_about(input, catalog);
-    let resources: Vec<_> = input.desired.stacks.iter_mut().flat_map(|stack| &mut stack.resources).collect();
+    let resources: Vec<_> = input.desired.resources_mut().collect();
     for (resource, position) in resources.into_iter().zip(matched) {
         if !is_generator(&resource.type_name) || resource.handling.dummy_value.is_some() {
             continue;

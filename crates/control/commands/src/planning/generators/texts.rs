@@ -191,8 +191,7 @@ pub(super) async fn restore_texts(
     let FormaPlanInput { desired, rows, rotations, .. } = input;
     let project = desired.project.clone();
     let mut is_restored = false;
-    let resources: Vec<&mut ResourceDesired> =
-        desired.stacks.iter_mut().flat_map(|stack| &mut stack.resources).collect();
+    let resources: Vec<&mut ResourceDesired> = desired.resources_mut().collect();
     for (resource, position) in resources.into_iter().zip(matched) {
         let Some(row) = position.map(|position| &rows[position]) else { continue };
         let Some(object) = &row.current else { continue };

@@ -230,25 +230,23 @@ impl FormaPlanner {
 
     /// Whether the declared target, if there is one, certainly has the stored configuration.
     fn is_declared_as(&self, desired: &Desired, sent: &Stored) -> bool {
-        desired.stacks.iter().flat_map(|stack| &stack.resources).filter(|resource| resource.is_target()).all(
-            |target| {
-                let mut is_comparable = true;
-                target.properties.for_each_leaf(&mut |path, leaf| {
-                    is_comparable &= match leaf {
-                        ExprLeaf::Ref(_) => matches!(
-                            sent.at(path),
-                            Some(Stored::Leaf(StoredLeaf::Resolved { .. } | StoredLeaf::Held { .. }))
-                        ),
-                        ExprLeaf::Template(_) | ExprLeaf::Formula(..) => false,
-                        ExprLeaf::Secret(_) | ExprLeaf::KeepPrevious | ExprLeaf::Once(_) => {
-                            sent.at(path).is_some()
-                        }
-                    };
-                });
-                let changed = changed_keys(&target.properties, sent, &self.services.key);
-                is_comparable && changed.iter().all(|key| key != CONFIG && key != PLUGIN_NAMESPACE)
-            },
-        )
+        desired.resources().filter(|resource| resource.is_target()).all(|target| {
+            let mut is_comparable = true;
+            target.properties.for_each_leaf(&mut |path, leaf| {
+                is_comparable &= match leaf {
+                    ExprLeaf::Ref(_) => matches!(
+                        sent.at(path),
+                        Some(Stored::Leaf(StoredLeaf::Resolved { .. } | StoredLeaf::Held { .. }))
+                    ),
+                    ExprLeaf::Template(_) | ExprLeaf::Formula(..) => false,
+                    ExprLeaf::Secret(_) | ExprLeaf::KeepPrevious | ExprLeaf::Once(_) => {
+                        sent.at(path).is_some()
+                    }
+                };
+            });
+            let changed = changed_keys(&target.properties, sent, &self.services.key);
+            is_comparable && changed.iter().all(|key| key != CONFIG && key != PLUGIN_NAMESPACE)
+        })
     }
 }
 
@@ -275,8 +273,7 @@ fn check_references_exist(
     asked: &Lookup,
     FormaPlanInput { desired, rows, .. }: &FormaPlanInput,
 ) -> Result<(), ControlError> {
-    let resources = desired.stacks.iter().flat_map(|stack| &stack.resources);
-    for reference in resources.flat_map(|resource| references_in(&resource.properties)) {
+    for reference in desired.resources().flat_map(|resource| references_in(&resource.properties)) {
         let RefTarget::Resource { stack: Some(key), label, .. } = &reference.to else { continue };
         let is_referred = |row: &Row| means(reference, &row.stack, &row.type_name, &row.label);
         if !rows.iter().any(|row| is_referred(row) && row.current.is_some()) {

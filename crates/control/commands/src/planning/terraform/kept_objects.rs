@@ -28,8 +28,7 @@ impl FormaPlanner {
         input: &mut FormaPlanInput,
     ) -> Vec<Diagnostic> {
         let mut warnings = Vec::new();
-        let mut declared = input.desired.stacks.iter().flat_map(|stack| &stack.resources);
-        if !declared.any(|resource| is_module_call(&resource.type_name)) {
+        if !input.desired.resources().any(|resource| is_module_call(&resource.type_name)) {
             return warnings;
         }
         // The command's own plan reports an error.

@@ -29,7 +29,7 @@ pub(crate) fn notes(
     let mut notes =
         Notes { variables: shown_variables(variables.collect(), desired, catalog, &[]), ..Notes::default() };
     notes.resolved_parameters = resolved;
-    let resources = desired.stacks.iter().flat_map(|stack| &stack.resources);
+    let resources = desired.resources();
     let paths: HashMap<_, _> = resources
         .map(|resource| ((&resource.type_name, &resource.label), &resource.properties_path))
         .collect();

@@ -55,7 +55,7 @@ pub(super) fn check_rows_matched(
 ) -> Result<(), ControlError> {
     let rows = by_id(&input.rows);
     let mut reasons = Vec::new();
-    for (resource, position) in input.desired.stacks.iter().flat_map(|stack| &stack.resources).zip(matched) {
+    for (resource, position) in input.desired.resources().zip(matched) {
         let Some(own) = source_row(resource) else { continue };
         let paired = position.and_then(|position| input.rows.get(position)).filter(|row| row.is_live());
         let is_right = if rows.get(&own).is_some_and(|own| own.is_live()) {
