@@ -137,7 +137,7 @@ pub use inventory::{
 pub use migration::Migration;
 pub use objects::{Owner, Projects, Resources};
 pub use overview::{
-    GraphQuery, LastOperation, Overview, ResourceFilter, StackFilter, StackNames, StackStatus, StackSummary,
-    StateGraph, StateNode, VisibleStack,
+    GraphQuery, Overview, ResourceFilter, StackFilter, StackNames, StackStatus, StateGraph, StateNode,
+    VisibleStack,
 };
 pub use rules::Rules;

@@ -6,7 +6,7 @@ mod stacks;
 
 pub use graph::{GraphQuery, StateGraph, StateNode};
 pub use resources::ResourceFilter;
-pub use stacks::{LastOperation, StackFilter, StackStatus, StackSummary};
+pub use stacks::{StackFilter, StackStatus};
 
 use formwork_access::authorise::{self, AccessRequest};
 use formwork_access::stacks::{FORMATION_SRN_TYPE, LIST, PLAN, stack_request};

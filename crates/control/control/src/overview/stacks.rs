@@ -4,13 +4,14 @@
 use super::{Overview, VisibleStack};
 use formwork_access::authorise;
 use formwork_access::operations::shown_stacks;
+use formwork_api::{LastOperation, StackOverview};
 use formwork_commands::operations::CommandState;
 use formwork_commands::records::formations::{FormationRecord, live_formations};
 use formwork_commands::records::stacks::guests::policies_in;
 use formwork_commands::records::stacks::{StackDoc, StackRecord, expiry};
-use formwork_commands::records::upstream::{ChangedUpstream, Upstreams};
+use formwork_commands::records::upstream::Upstreams;
 use formwork_core_model::restore::restored_apply;
-use formwork_core_model::{OperationId, OperationRecord, ProjectId, Row, StackId, Timestamp, TypeName};
+use formwork_core_model::{OperationId, OperationRecord, ProjectId, Row, StackId, TypeName};
 use formwork_deploy::approval::Requirements;
 use formwork_deploy::observe::drift::known_drift::KnownDrift;
 use formwork_deploy::observe::drift::stored_drift;
@@ -26,46 +27,6 @@ const MAX_SEARCHED: usize = 100;
 
 /// The most rows that are held at a time, unless one stack has more.
 const MAX_ROWS: usize = 20_000;
-
-/// A stack or a formation, as one caller sees it.
-#[derive(Clone, Debug)]
-pub struct StackSummary {
-    /// Its name.
-    pub name: String,
-    /// Its id, if it is a formation.
-    pub formation: Option<StackId>,
-    /// Its description.
-    pub description: Option<String>,
-    /// The environment that it belongs to.
-    pub environment: Option<String>,
-    /// How many resources it has.
-    pub resources: usize,
-    /// The types of its resources.
-    pub types: BTreeSet<TypeName>,
-    /// How many of its resources had drifted at their last sync; `None` unless the caller may plan it.
-    pub drifted: Option<usize>,
-    /// The upstreams that it is behind; none unless the caller may plan it.
-    pub behind: Vec<ChangedUpstream>,
-    /// When a TTL policy destroys it.
-    pub expires_at: Option<Timestamp>,
-    /// Whether its changes need an approved review.
-    pub requires_approval: bool,
-    /// Its latest operation that the caller may see.
-    pub last_operation: Option<LastOperation>,
-}
-
-/// A stack's part in its latest operation.
-#[derive(Clone, Debug)]
-pub struct LastOperation {
-    /// The operation.
-    pub id: OperationId,
-    /// The name of its command.
-    pub command: &'static str,
-    /// The state of the part.
-    pub state: CommandState,
-    /// When the operation began.
-    pub started_at: Timestamp,
-}
 
 /// The stacks and formations to list.
 #[derive(Clone, Debug, Default)]
@@ -114,7 +75,7 @@ impl Overview {
         &'a self,
         principal: &'a Principal,
         project: Option<&'a ProjectId>,
-    ) -> BoxFuture<'a, Result<Vec<StackSummary>, ControlError>> {
+    ) -> BoxFuture<'a, Result<Vec<StackOverview>, ControlError>> {
         Box::pin(async move {
             let filter = StackFilter { project_id: project.cloned(), ..StackFilter::default() };
             Ok(self.stack_page(principal, &filter, usize::MAX, 0).await?.items)
@@ -131,7 +92,7 @@ impl Overview {
         filter: &'a StackFilter,
         limit: usize,
         offset: usize,
-    ) -> BoxFuture<'a, Result<Page<StackSummary>, ControlError>> {
+    ) -> BoxFuture<'a, Result<Page<StackOverview>, ControlError>> {
         Box::pin(async move {
             let project = authorise::project_of(principal, filter.project_id.as_ref())?;
             let mut stacks = self.visible(principal, &project, filter.stack.as_deref()).await?;
@@ -177,8 +138,9 @@ impl Overview {
         let parts = self.parts_in(principal, &stacks, &last).await?;
         let mut failed = Vec::new();
         for stack in stacks {
-            if let Some(part) = parts.get(&stack.id).filter(|part| part.state == CommandState::Failed)
-                && !is_confirmed_since(&self.services, project, &stack.name, part.started_at).await?
+            if let Some(part) =
+                parts.get(&stack.id).filter(|part| part.state == CommandState::Failed.as_str())
+                && !is_confirmed_since(&self.services, project, &stack.name, part.started_at.0).await?
             {
                 failed.push(stack);
             }
@@ -207,7 +169,7 @@ impl Overview {
         principal: &Principal,
         project: &ProjectId,
         stacks: &[VisibleStack],
-    ) -> Result<Vec<StackSummary>, ControlError> {
+    ) -> Result<Vec<StackOverview>, ControlError> {
         let required = Requirements::load(&*self.services.reader, project).await?;
         let named = policies_in(&self.services, project).await?;
         let last = self.last_operations(principal, project, stacks).await?;
@@ -235,22 +197,25 @@ impl Overview {
                 let mut behind = Vec::new();
                 if let Some(record) = record.as_ref().filter(|_| stack.may_plan) {
                     let changed = upstreams.changed(&record.doc, &rows).await?;
-                    behind.extend(changed.into_iter().map(|upstream| upstream.seen_by(principal, project)));
+                    behind.extend(
+                        changed.into_iter().map(|upstream| upstream.seen_by(principal, project).shown()),
+                    );
                 }
                 let drifted =
-                    || rows.iter().filter_map(|row| stored_drift(&self.services, row, &known)).count();
+                    || rows.iter().filter_map(|row| stored_drift(&self.services, row, &known)).count() as u64;
                 let expiry = (record.as_ref())
                     .filter(|record| !record.doc.policies_paused)
                     .and_then(|record| expiry::end(&named.acting_on(&record.doc), record.created_at));
-                summaries.push(StackSummary {
+                let types: BTreeSet<&TypeName> = rows.iter().map(|row| &row.type_name).collect();
+                summaries.push(StackOverview {
                     name: stack.name.clone(),
-                    formation: stack.is_formation.then(|| stack.id.clone()),
+                    formation_id: stack.is_formation.then(|| stack.id.to_string()),
                     environment,
-                    resources: rows.len(),
-                    types: rows.iter().map(|row| row.type_name.clone()).collect(),
+                    resources: rows.len() as u64,
+                    types: types.into_iter().map(ToString::to_string).collect(),
                     drifted: stack.may_plan.then(drifted),
                     behind,
-                    expires_at: expiry.map(|expiry| expiry.at),
+                    expires_at: expiry.map(|expiry| expiry.at.into()),
                     requires_approval: required.stacks.contains_key(&stack.name),
                     last_operation: parts.remove(&stack.id),
                     description: record.and_then(|record| record.doc.description),
@@ -324,10 +289,10 @@ impl Overview {
         let part = |stack: &VisibleStack| {
             let command = commands.get(&last.get(&stack.id)?.id)?;
             let part = LastOperation {
-                id: command.record.id.clone(),
-                command: command.name,
-                state: command.stacks.get(&stack.name).copied().unwrap_or(command.state),
-                started_at: command.record.started_at,
+                id: command.record.id.to_string(),
+                command: command.name.to_owned(),
+                state: command.stacks.get(&stack.name).copied().unwrap_or(command.state).as_str().to_owned(),
+                started_at: command.record.started_at.into(),
             };
             Some((stack.id.clone(), part))
         };

@@ -138,7 +138,7 @@ async fn a_guest_neither_blocks_a_policy_nor_falls_under_its_owner() {
     let warnings = world.control.formae.plan(&dev, &world.request(renamed)).await.unwrap().warnings;
     assert!(warnings[0].message.contains("does not follow the latest change"), "{warnings:?}");
     let stacks = world.control.overview.stacks(&world.admin, None).await.unwrap();
-    let expiry = |name: &str| stacks.iter().find(|stack| stack.name == name).unwrap().expires_at.unwrap();
+    let expiry = |name: &str| stacks.iter().find(|stack| stack.name == name).unwrap().expires_at.unwrap().0;
     assert!(
         expiry("b-dev").since(expiry("prod")) >= 995_000,
         "the console shows the earlier version's expiry"

@@ -146,7 +146,7 @@ async fn a_stack_is_behind_until_it_is_applied() {
     let shown: Vec<_> = stacks.iter().map(|stack| (stack.name.as_str(), stack.behind.len())).collect();
     assert_eq!(shown, [("app", 1), ("db", 0), ("web", 1)]);
     let hidden = world.control.overview.stacks(&owner_of(&world, "app"), None).await.unwrap();
-    assert!(hidden[0].behind[0].name.is_none() && hidden[0].behind[0].values.is_empty());
+    assert!(hidden[0].behind[0].upstream.is_none() && hidden[0].behind[0].values.is_empty());
 
     world.apply(looking_up(&world, None).await).await.unwrap();
     world.apply(application("web", reference("value"))).await.unwrap();

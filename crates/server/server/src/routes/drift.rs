@@ -105,17 +105,9 @@ fn stack_view(drift: control::StackDrift) -> wire::StackDrift {
         checked: drift.checked as u64,
         resources: drift.resources.into_iter().map(with_patch).collect(),
         computed: drift.computed.into_iter().map(resource).collect(),
-        behind: drift.behind.iter().map(changed_upstream).collect(),
+        behind: drift.behind.iter().map(control::ChangedUpstream::shown).collect(),
         unapplied: drift.is_unapplied,
         source_file: drift.source_file,
-    }
-}
-
-pub(super) fn changed_upstream(upstream: &control::ChangedUpstream) -> wire::ChangedUpstream {
-    wire::ChangedUpstream {
-        upstream: upstream.name.clone(),
-        values: upstream.values.iter().cloned().collect(),
-        uncertain: upstream.is_uncertain,
     }
 }
 

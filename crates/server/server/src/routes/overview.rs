@@ -94,7 +94,7 @@ async fn stacks(Admitted { app, principal, query }: Admitted) -> RouteResult {
     let found = app.control.overview.stack_page(&principal, &filter, limit, slice.offset).await?;
     overview.limit = is_paged.then_some(limit as u64);
     overview.total = is_paged.then_some(found.total as u64);
-    overview.stacks = found.items.into_iter().map(stack).collect();
+    overview.stacks = found.items;
     ok(&overview)
 }
 
@@ -111,27 +111,6 @@ fn name(stack: control::VisibleStack) -> wire::StackName {
         formation_id: stack.is_formation.then(|| stack.id.to_string()),
         name: stack.name,
         may_plan: stack.may_plan,
-    }
-}
-
-fn stack(stack: control::StackSummary) -> wire::StackOverview {
-    wire::StackOverview {
-        name: stack.name,
-        description: stack.description,
-        environment: stack.environment,
-        types: stack.types.iter().map(ToString::to_string).collect(),
-        formation_id: stack.formation.map(|id| id.to_string()),
-        resources: stack.resources as u64,
-        drifted: stack.drifted.map(|count| count as u64),
-        behind: stack.behind.iter().map(drift::changed_upstream).collect(),
-        expires_at: stack.expires_at.map(Into::into),
-        requires_approval: stack.requires_approval,
-        last_operation: stack.last_operation.map(|last| wire::LastOperation {
-            id: last.id.to_string(),
-            started_at: last.started_at.into(),
-            command: last.command.to_owned(),
-            state: last.state.as_str().to_owned(),
-        }),
     }
 }
 

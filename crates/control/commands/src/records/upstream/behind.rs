@@ -31,6 +31,15 @@ pub struct ChangedUpstream {
 }
 
 impl ChangedUpstream {
+    /// The upstream as the API shows it.
+    pub fn shown(&self) -> formwork_api::ChangedUpstream {
+        formwork_api::ChangedUpstream {
+            upstream: self.name.clone(),
+            values: self.values.iter().cloned().collect(),
+            uncertain: self.is_uncertain,
+        }
+    }
+
     /// The same without names, unless the caller may see the upstream.
     #[must_use]
     pub fn seen_by(self, principal: &Principal, project: &ProjectId) -> Self {

@@ -60,6 +60,7 @@ async fn a_status_lists_objects_only_for_those_who_may_plan_their_stack() {
     let denied = json!({ "effect": "Deny", "action": ["stacks:PlanStack", "stacks:ApplyStack"] });
     let reader = server.developer_with(&[denied]);
     let id = control.overview.stacks(&server.admin, None).await.unwrap().remove(0).last_operation.unwrap().id;
+    let id = formwork_core_model::OperationId::from(id);
     for (principal, expected) in [(&server.admin, vec![BUCKET]), (&reader, Vec::new())] {
         let updates = control.operations.command(principal, &id).await.unwrap().updates.unwrap();
         let listed = updates.iter().filter(|update| update.is_listed);

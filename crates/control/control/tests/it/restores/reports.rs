@@ -303,7 +303,11 @@ async fn check_lists(bench: &Bench, command: &CommandView, context: &str) {
     for stack in bench.world.control.overview.stacks(admin, None).await.unwrap() {
         let Some(state) = command.stacks.get(&stack.name) else { continue };
         let last = stack.last_operation.unwrap();
-        assert_eq!((last.command, last.state), (command.name, *state), "the overview of {context}");
+        assert_eq!(
+            (last.command.as_str(), last.state.as_str()),
+            (command.name, state.as_str()),
+            "the overview of {context}"
+        );
         assert_eq!(
             failed.contains(&stack.name),
             *state == CommandState::Failed,
