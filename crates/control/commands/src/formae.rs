@@ -8,6 +8,7 @@
 //! - A *stack* is a set of resources that is applied and locked together.
 
 use crate::planning::FormaPlanner;
+use crate::planning::lookups::DataLookups;
 use crate::start::AppliedForma;
 use async_trait::async_trait;
 use formwork_access::Authoriser;
@@ -40,6 +41,7 @@ pub trait RestoreOnFailure: Send + Sync {
 pub struct Formae {
     pub(crate) services: Arc<Services>,
     pub(crate) authoriser: Arc<Authoriser>,
+    pub(crate) lookups: DataLookups,
     pub(crate) planner: Arc<FormaPlanner>,
     pub(crate) restorer: Arc<dyn RestoreOnFailure>,
     pub(crate) pipeline: Arc<Pipeline>,
@@ -56,6 +58,7 @@ impl Formae {
         Self {
             services: services.clone(),
             authoriser: authoriser.clone(),
+            lookups: DataLookups::new(services, planner, pipeline),
             restorer,
             planner: planner.clone(),
             pipeline: pipeline.clone(),

@@ -151,7 +151,7 @@ impl Formae {
         Box::pin(async move {
             let project = formwork_access::authorise::project_of(principal, request.project_id.as_ref())?;
             let after_operation = self.pipeline.assessor.latest_operation(&project).await?;
-            let mut earlier_outputs = self.planner.own_outputs(&project, &request.forma).await?;
+            let mut earlier_outputs = self.lookups.own_outputs(&project, &request.forma).await?;
             let Narrowed { request, unchanged } = narrow(self, principal, &project, request, intent).await?;
             let request = &*request;
             earlier_outputs.retain(|earlier| request.forma.lookups.iter().any(|own| own.asks_as(earlier)));
@@ -198,7 +198,7 @@ impl Formae {
             };
             let PlannedForma { plan, changes, .. } = &planned;
             inputs.assumed.reads =
-                self.planner.reads_to_repeat(caller, &request.forma, &request.options, plan, changes).await?;
+                self.lookups.reads_to_repeat(caller, &request.forma, &request.options, plan, changes).await?;
             let own = SealedPart {
                 stacks: loaded_stacks,
                 owners: Owners::from_origin(&request.origin(), NamedStack::docs(&stacks)),
@@ -349,7 +349,7 @@ impl Formae {
             // If the plan asks for a restore after a failure, prepare what that needs.
             self.restorer.arm(caller, &mut prepared, &options, intent).await?;
             let request = AssessRequest { caller, options: &options, intent };
-            let assessed = assessor.assess(prepared, request, &*self.planner).await?;
+            let assessed = assessor.assess(prepared, request, &self.lookups).await?;
             let mut applied = show_or_start(&self.pipeline, assessed, OperationKind::Update).await?;
             self.restorer.clone().attend_started(&applied);
             applied.planned.lookups = public.lookups;

@@ -5,7 +5,7 @@ use formwork_access::projects::check_project_exists;
 use formwork_access::stacks::FORMATION_SRN_TYPE;
 use formwork_commands::planning::FormaPlanner;
 use formwork_commands::planning::lookups::outputs::{formation_outputs, read_outputs};
-use formwork_commands::planning::lookups::{LookUp, WantedOutputs, failed, too_early};
+use formwork_commands::planning::lookups::{DataLookups, LookUp, WantedOutputs, failed, too_early};
 use formwork_commands::records::formations::FormationStatus;
 use formwork_commands::records::lookups::recorded_answers;
 use formwork_commands::records::stacks::root_states::find_imported_root;
@@ -25,7 +25,7 @@ use std::sync::Arc;
 pub struct Lookups {
     services: Arc<Services>,
     formations: Arc<FormationViews>,
-    planner: Arc<FormaPlanner>,
+    data: DataLookups,
     pipeline: Arc<Pipeline>,
 }
 
@@ -39,7 +39,7 @@ impl Lookups {
         Self {
             services: services.clone(),
             formations: formations.clone(),
-            planner: planner.clone(),
+            data: DataLookups::new(services, planner, pipeline),
             pipeline: pipeline.clone(),
         }
     }
@@ -60,9 +60,9 @@ impl Lookups {
             check_project_exists(&self.services, &project).await?;
             match request.kind {
                 LookupKind::Data if Lookup::serves_sources(&request.name) => {
-                    self.planner.read_capabilities(caller, &project, request).await
+                    self.data.read_capabilities(caller, &project, request).await
                 }
-                LookupKind::Data => self.planner.read_data(caller, &project, request).await,
+                LookupKind::Data => self.data.read_data(caller, &project, request).await,
                 LookupKind::Stack => read_outputs(&self.services, caller, &project, request).await,
                 LookupKind::Formation => self.read_formation(caller, &project, request).await,
             }
@@ -84,7 +84,7 @@ impl Lookups {
             let caller =
                 &self.pipeline.authoriser.authorise_lookup(principal, &project, Purpose::Destroy).await?;
             let question = match request.kind {
-                LookupKind::Data => self.planner.data_question(&project, request)?.asked,
+                LookupKind::Data => self.data.data_question(&project, request)?.asked,
                 LookupKind::Stack | LookupKind::Formation => WantedOutputs::from_request(request)?.asked,
             };
             match request.kind {

@@ -6,8 +6,7 @@
 
 use super::answers::has_changed;
 use super::outputs::{formation_outputs, stack_outputs};
-use super::{LookUp, WantedOutputs};
-use crate::planning::FormaPlanner;
+use super::{DataLookups, LookUp, WantedOutputs};
 use crate::planning::common::resource_of_step;
 use crate::planning::losses::{ValueSources, destroying_steps};
 use crate::records::formations::names::active_outputs;
@@ -43,7 +42,7 @@ struct Question {
 }
 
 /// The lookups of outputs that a saved plan assumes. That of a single forma has none if it only creates objects. `earlier` has
-/// the plan's [own outputs](FormaPlanner::own_outputs).
+/// the plan's [own outputs](DataLookups::own_outputs).
 pub(crate) fn assumed_outputs(plan: &Plan, lookups: &[Lookup], earlier: &[Lookup]) -> Vec<Json> {
     let changes_existing = |step: &Step| {
         step.action == Action::Forget || step.action.has_effect() && step.action != Action::Create
@@ -58,7 +57,7 @@ pub(crate) fn assumed_outputs(plan: &Plan, lookups: &[Lookup], earlier: &[Lookup
 }
 
 #[async_trait]
-impl FrontEndChecks for FormaPlanner {
+impl FrontEndChecks for DataLookups {
     /// The caller learns only whether outputs differ, and so needs no permission to read them.
     async fn check_lookups(&self, context: &GuardContext<'_>) -> Result<(), ControlError> {
         let project = &context.plan.project;
@@ -73,7 +72,7 @@ impl FrontEndChecks for FormaPlanner {
     }
 }
 
-impl FormaPlanner {
+impl DataLookups {
     /// The present answers to a merged forma's lookups of its own stacks. The forma has the planned
     /// answers, so only these can show that somebody else has changed an output.
     ///

@@ -5,8 +5,7 @@
 //!
 //! A source is a part of a forma that the client expands into resources.
 
-use super::LookUp;
-use crate::planning::FormaPlanner;
+use super::{DataLookups, LookUp};
 use formwork_core_model::{Action, Diagnostic, ErrorCode, Path, Plan, ProjectId, Row, Step};
 use formwork_deploy::authorise::AuthorisedCaller;
 use formwork_deploy::shared::steps::stack_name;
@@ -14,7 +13,7 @@ use formwork_forma_model::{Annotations, Forma, Lookup};
 use formwork_services::error::ControlError;
 use serde_json::json;
 
-impl FormaPlanner {
+impl DataLookups {
     /// Reads a target's capabilities, or another data source for sources. If that fails, the values have the reason.
     ///
     /// # Errors

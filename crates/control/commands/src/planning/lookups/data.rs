@@ -17,11 +17,14 @@ use formwork_core_model::{
 use formwork_deploy::authorise::AuthorisedCaller;
 use formwork_deploy::consult::limits::Unapplied;
 use formwork_deploy::observe::lookups::LookupPlace;
+use formwork_deploy::pipeline::Pipeline;
 use formwork_deploy::shared::targets::replacement::changed_keys;
 use formwork_forma_model::{Forma, Lookup, LookupKind, stack_id, wire};
 use formwork_services::error::ControlError;
+use formwork_services::services::Services;
 use futures_util::future::BoxFuture;
 use serde_json::json;
+use std::sync::Arc;
 
 /// A lookup of a data source, expressed as a forma with that one resource.
 pub struct DataQuestion {
@@ -35,7 +38,18 @@ pub struct DataQuestion {
     is_masked: bool,
 }
 
-impl FormaPlanner {
+/// Answers the lookups of data sources.
+pub struct DataLookups {
+    pub(crate) services: Arc<Services>,
+    planner: Arc<FormaPlanner>,
+    pub(super) pipeline: Arc<Pipeline>,
+}
+
+impl DataLookups {
+    pub fn new(services: &Arc<Services>, planner: &Arc<FormaPlanner>, pipeline: &Arc<Pipeline>) -> Self {
+        Self { services: services.clone(), planner: planner.clone(), pipeline: pipeline.clone() }
+    }
+
     /// Parses a request. No state is loaded.
     pub fn data_question(&self, project: &ProjectId, request: &LookUp) -> Result<DataQuestion, ControlError> {
         let declared = request.target.expose();
@@ -126,7 +140,7 @@ impl FormaPlanner {
                 self.authorise_values(caller, project, &asked, is_stored).await?;
             }
             let mut input = FormaPlanInput::new(desired);
-            (input.rows, input.known) = self.stored_rows(&input).await?;
+            (input.rows, input.known) = self.planner.stored_rows(&input).await?;
             let own = stack_id(project, LOOKUP_STACK);
             input.rows.retain(|row| row.stack != own);
             // Authorise again, since the loaded rows show what the references lead to.
@@ -180,7 +194,7 @@ impl FormaPlanner {
         asked: &Lookup,
         mut input: FormaPlanInput,
     ) -> Result<Stored, ControlError> {
-        let planned = self.consulted_plan(caller, &mut input).await;
+        let planned = self.planner.consulted_plan(caller, &mut input).await;
         match input.provider_plan_cache.unasked.keys().next() {
             Some(Unapplied::Failed(reason)) => {
                 return Err(failed(

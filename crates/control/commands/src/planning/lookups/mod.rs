@@ -25,6 +25,7 @@ mod values;
 
 pub(crate) use assumed::assumed_outputs;
 pub(crate) use capabilities::{check_no_loss_by_guess, check_no_loss_by_sight};
+pub use data::DataLookups;
 pub use outputs::WantedOutputs;
 pub use planned::PlannedOutputs;
 pub(crate) use planned::{OutputForecast, watched_references};

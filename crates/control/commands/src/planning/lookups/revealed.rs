@@ -1,8 +1,7 @@
 //! Authorises the lookup with which a source reads an object's secrets. Like revealing a secret output, it needs the
 //! right to the secrets of the object's stack, and is audited.
 
-use super::failed;
-use crate::planning::FormaPlanner;
+use super::{DataLookups, failed};
 use crate::records::stacks::StackDoc;
 use formwork_core_model::reserved::LOOKUP_STACK;
 use formwork_core_model::{ProjectId, TargetName};
@@ -12,7 +11,7 @@ use formwork_identity::{TokenRecord, admin_token, tokens};
 use formwork_services::error::ControlError;
 use formwork_store_core::Record as _;
 
-impl FormaPlanner {
+impl DataLookups {
     /// Fails unless the caller may reveal the object that a lookup of [values](Lookup::names_values) names. `is_stored`
     /// says that its target is the stored one, and so the one that has the stacks' objects.
     pub(super) async fn authorise_values(
