@@ -37,7 +37,7 @@ pub trait RestoreOnFailure: Send + Sync {
     fn attend_started(self: Arc<Self>, applied: &AppliedForma);
 }
 
-/// Checks, plans, applies and destroys formae, shows and edits the state of their stacks, and resolves their outputs.
+/// Checks, plans, applies and destroys formae.
 pub struct Formae {
     pub(crate) services: Arc<Services>,
     pub(crate) authoriser: Arc<Authoriser>,
@@ -60,6 +60,30 @@ impl Formae {
             authoriser: authoriser.clone(),
             lookups: DataLookups::new(services, planner, pipeline),
             restorer,
+            planner: planner.clone(),
+            pipeline: pipeline.clone(),
+        }
+    }
+}
+
+/// Shows and edits the state of forma stacks, and resolves their outputs.
+pub struct State {
+    pub(crate) services: Arc<Services>,
+    pub(crate) authoriser: Arc<Authoriser>,
+    pub(crate) planner: Arc<FormaPlanner>,
+    pub(crate) pipeline: Arc<Pipeline>,
+}
+
+impl State {
+    pub fn new(
+        services: &Arc<Services>,
+        authoriser: &Arc<Authoriser>,
+        planner: &Arc<FormaPlanner>,
+        pipeline: &Arc<Pipeline>,
+    ) -> Self {
+        Self {
+            services: services.clone(),
+            authoriser: authoriser.clone(),
             planner: planner.clone(),
             pipeline: pipeline.clone(),
         }

@@ -5,7 +5,7 @@
 //! 2. `planning/` turns a desired state into a plan that the guards can assess. It knows no verb.
 //! 3. `records/` reads and writes the records of stacks and formations. It never plans.
 //!
-//! The verbs of formae are methods of the type in `formae.rs`, and end in `start.rs`. Two files use both `apply/` and
+//! The verbs of formae are methods of the types in `formae.rs`, and end in `start.rs`. Two files use both `apply/` and
 //! `destroy/`: `plan_file.rs` and `destroy_request.rs`. `operations/` follows and cancels runs, and `conventions.rs` tells the
 //! pipeline how the stacks of formae differ from formations.
 //!

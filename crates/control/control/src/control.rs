@@ -24,7 +24,7 @@ use formwork_background::rotations::RotationSchedules;
 use formwork_background::stack_policies::StackPolicies;
 use formwork_background::sync::Syncer;
 use formwork_commands::conventions::FrontEndConventions;
-use formwork_commands::formae::Formae;
+use formwork_commands::formae::{Formae, State};
 use formwork_commands::operations::Operations;
 use formwork_commands::planning::FormaPlanner;
 use formwork_commands::template::{FormationViews, Formations, Templates};
@@ -105,8 +105,10 @@ pub struct Control {
     pub formation_views: Arc<FormationViews>,
     /// Plans, creates, updates and deletes formations, and applies saved plans.
     pub formations: Arc<Formations>,
-    /// Checks, plans, applies and destroys formae, shows and edits the state of their stacks, and resolves their outputs.
+    /// Checks, plans, applies and destroys formae.
     pub formae: Arc<Formae>,
+    /// Shows and edits the state of forma stacks, and resolves their outputs.
+    pub state: Arc<State>,
     /// Reads managed objects from their providers and records drift.
     pub sync: Syncer,
     /// Finds unmanaged resources on targets and records them.
@@ -273,7 +275,9 @@ impl Control {
         let health = Arc::new(HealthMonitor::new(services, store, pipeline));
         let resources = Arc::new(Resources::new(services, store, platform, &authoriser, pipeline));
         let operations = Arc::new(Operations::new(services, store, &authoriser, pipeline, restorer.clone()));
-        let reviews = Arc::new(Reviews::new(services, store, &authoriser, &formae, &formations, pipeline));
+        let state = Arc::new(State::new(services, &authoriser, &planner, pipeline));
+        let reviews =
+            Arc::new(Reviews::new(services, store, &authoriser, &formae, &state, &formations, pipeline));
         Self {
             authentication: Authentication::new(services),
             audit_log: AuditLog::new(services, &authoriser),
@@ -303,6 +307,7 @@ impl Control {
             projects: Projects::new(services, store, platform, &authoriser),
             gatekeeper: Gatekeeper::new(services, &authoriser, &users, &tokens, &formations, &resources),
             operations,
+            state,
             users,
             tokens,
             logins,

@@ -57,7 +57,7 @@ pub use formwork_background::sync_report::{SkipScope, SkippedObjects, Synchroniz
 pub use formwork_background::sync_schedule::{Cadence, SyncTimers};
 pub use formwork_commands::apply::ApplyForma;
 pub use formwork_commands::destroy::{DestroyForma, DestroySelector};
-pub use formwork_commands::formae::Formae;
+pub use formwork_commands::formae::{Formae, State};
 pub use formwork_commands::operations::{
     CancelSelector, ChangeCounts, CommandList, CommandQuery, CommandState, CommandView, OperationView,
     Operations, ResourceUpdate, UpdateState,

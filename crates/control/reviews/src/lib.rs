@@ -30,7 +30,7 @@ pub use stack_users::hide_users_in_warnings;
 
 use formwork_access::stacks::{APPLY, APPROVE, PLAN, stack_request};
 use formwork_access::{Authoriser, authorise, projects};
-use formwork_commands::formae::Formae;
+use formwork_commands::formae::{Formae, State};
 use formwork_commands::records::selection::Owner;
 use formwork_commands::template::Formations;
 use formwork_core_model::{ErrorCode, Json, OperationId, PlanHash, ProjectId, Timestamp};
@@ -125,6 +125,7 @@ pub struct Reviews {
     services: Arc<Services>,
     authoriser: Arc<Authoriser>,
     formae: Arc<Formae>,
+    state: Arc<State>,
     formations: Arc<Formations>,
     pipeline: Arc<Pipeline>,
     store: Arc<dyn Store>,
@@ -137,6 +138,7 @@ impl Reviews {
         store: &Arc<dyn Store>,
         authoriser: &Arc<Authoriser>,
         formae: &Arc<Formae>,
+        state: &Arc<State>,
         formations: &Arc<Formations>,
         pipeline: &Arc<Pipeline>,
     ) -> Self {
@@ -144,6 +146,7 @@ impl Reviews {
             services: services.clone(),
             authoriser: authoriser.clone(),
             formae: formae.clone(),
+            state: state.clone(),
             formations: formations.clone(),
             pipeline: pipeline.clone(),
             store: store.clone(),

@@ -197,12 +197,12 @@ impl Reviews {
                 (planned, Request::Destroy(saved))
             }
             Proposal::Move(request) => {
-                let planned = self.formae.move_for(principal, &request, Intent::Review).await?.planned;
+                let planned = self.state.move_for(principal, &request, Intent::Review).await?.planned;
                 let MoveResource { source, destination, options, .. } = request;
                 (planned, Request::Move { source, destination, origin: Origin::from_options(&options) })
             }
             Proposal::Forget(request) => {
-                let planned = self.formae.forget_for(principal, &request, Intent::Review).await?.planned;
+                let planned = self.state.forget_for(principal, &request, Intent::Review).await?.planned;
                 let origin = Origin::from_options(&request.options);
                 (planned, Request::Forget { resources: request.resources, origin })
             }
@@ -324,12 +324,12 @@ impl Reviews {
             Request::Move { source, destination, origin } => {
                 let options = origin.restored(options);
                 let request = MoveResource { project_id, source, destination, simulate: false, options };
-                self.formae.move_resource(principal, &request).await?;
+                self.state.move_resource(principal, &request).await?;
             }
             Request::Forget { resources, origin } => {
                 let options = origin.restored(options);
                 let request = ForgetResources { project_id, resources, simulate: false, options };
-                self.formae.forget_resources(principal, &request).await?;
+                self.state.forget_resources(principal, &request).await?;
             }
             Request::RollBack(saved) => {
                 self.formae.roll_back(principal, &saved.into_request(project, options)).await?;

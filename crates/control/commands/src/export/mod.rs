@@ -5,7 +5,7 @@
 
 mod declarations;
 
-use crate::formae::Formae;
+use crate::formae::State;
 use crate::records::from_rows::{Rows, by_id, lifecycle_of, properties_of};
 use crate::records::stacks::outputs::{load_referred, row_of};
 use crate::records::stacks::secret_outputs::{is_sealed, open_declaration};
@@ -45,7 +45,7 @@ impl ExportRecords {
     }
 }
 
-impl Formae {
+impl State {
     /// Exports a stack with its secrets. Every export is audited.
     ///
     /// # Errors

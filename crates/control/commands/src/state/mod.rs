@@ -7,7 +7,7 @@ pub mod outputs;
 pub mod resource_diffs;
 pub mod state_move;
 
-use crate::formae::Formae;
+use crate::formae::State;
 use crate::records::address::{Address, find};
 use crate::records::formations::names::formation_named;
 use crate::records::from_rows::ordering_references;
@@ -160,7 +160,7 @@ fn exposed_content(row: &Row, hints: &PluginHints) -> Option<Diagnostic> {
     Some(if remedies.is_empty() { warning } else { warning.hint(remedies.join(", or ")) })
 }
 
-impl Formae {
+impl State {
     /// The live rows of the stacks that the caller may list, by stack, label and type.
     pub(crate) async fn listed_rows(
         &self,

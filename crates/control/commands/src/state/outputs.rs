@@ -1,6 +1,6 @@
 //! Shows the outputs of stacks, and reveals the secret ones to a caller who may read them.
 
-use crate::formae::Formae;
+use crate::formae::State;
 use crate::records::stacks::outputs::{
     StackRows, load_referred, load_stack, refers_to_secret, resolved, row_of, shown,
 };
@@ -29,8 +29,8 @@ pub struct ReadableOutputs {
     pub secret: IndexMap<String, Secret<Json>>,
 }
 
-impl Formae {
-    /// The outputs of a stack. Each secret one is authorised and audited as in [`Formae::secret_output`], and left out if the
+impl State {
+    /// The outputs of a stack. Each secret one is authorised and audited as in [`State::secret_output`], and left out if the
     /// caller may not reveal it.
     ///
     /// # Errors

@@ -4,7 +4,7 @@
 //! Outputs refer to resources by name and are rewritten.
 
 use super::{ListedRow, address};
-use crate::formae::Formae;
+use crate::formae::State;
 use crate::records::address::{Address, destination};
 use crate::records::stacks::origin::Origin;
 use crate::records::stacks::policies::named_policies;
@@ -49,7 +49,7 @@ pub struct MoveResource {
     pub options: RequestOptions,
 }
 
-impl Formae {
+impl State {
     /// Gives a resource another stack or label. Its object stays as it is.
     ///
     /// # Errors

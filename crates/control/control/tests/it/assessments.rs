@@ -254,9 +254,9 @@ impl Scene {
         Ok(match self.proposal(case, true) {
             Proposal::Apply(request) => control.formae.plan(admin, &request).await?.into(),
             Proposal::Destroy(request) => control.formae.destroy(admin, &request).await?.planned.into(),
-            Proposal::Move(request) => control.formae.move_resource(admin, &request).await?.planned.into(),
+            Proposal::Move(request) => control.state.move_resource(admin, &request).await?.planned.into(),
             Proposal::Forget(request) => {
-                control.formae.forget_resources(admin, &request).await?.planned.into()
+                control.state.forget_resources(admin, &request).await?.planned.into()
             }
             Proposal::RollBack(request) => control.formae.roll_back(admin, &request).await?.planned.into(),
             Proposal::Rotate(request) => control.formae.rotate(admin, &request).await?.planned.into(),
@@ -287,8 +287,8 @@ impl Scene {
         let applied = match self.proposal(case, false) {
             Proposal::Apply(request) => control.formae.apply(admin, request).await?,
             Proposal::Destroy(request) => control.formae.destroy(admin, &request).await?,
-            Proposal::Move(request) => control.formae.move_resource(admin, &request).await?,
-            Proposal::Forget(request) => control.formae.forget_resources(admin, &request).await?,
+            Proposal::Move(request) => control.state.move_resource(admin, &request).await?,
+            Proposal::Forget(request) => control.state.forget_resources(admin, &request).await?,
             Proposal::RollBack(request) => control.formae.roll_back(admin, &request).await?,
             Proposal::Rotate(request) => control.formae.rotate(admin, &request).await?,
             Proposal::Deploy { plan, name: Some(name) } => {

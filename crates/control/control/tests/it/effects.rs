@@ -198,7 +198,7 @@ async fn a_secret_output_is_revealed_only_to_those_who_may_read_its_secrets() {
         allow("stack-secrets:*", "stack:prod"),
     ];
     world.apply_for(&world.caller("reader", &granted), forma).await.unwrap();
-    let state = &world.control.formae;
+    let state = &world.control.state;
 
     let listed = state.outputs(&lister, None).await.unwrap();
     let own = listed.iter().find(|outputs| outputs.stack == "a-dev").unwrap();

@@ -97,7 +97,7 @@ async fn stack_count(world: &World) -> usize {
 
 /// Asserts that `a` publishes its output, has not drifted, and has nothing left to apply.
 async fn assert_settled(world: &World) {
-    let stack = world.control.formae.outputs(&world.admin, None).await.unwrap().remove(0);
+    let stack = world.control.state.outputs(&world.admin, None).await.unwrap().remove(0);
     assert_eq!(stack.outputs.into_iter().collect::<Json>(), json!({ "region": "eu" }));
     assert!(!world.control.drift_reports.stack(&world.admin, None, "a").await.unwrap().has_drifted());
     assert!(!apply_from(world, "main.pkl", publishing(0)).await.unwrap().changes_anything());

@@ -42,7 +42,7 @@ async fn fail(world: &World, call: Operation, label: &str, declared: Json) {
 
 /// The outputs of `db`, with null for one that has no value.
 async fn outputs(world: &World) -> Json {
-    let stack = world.control.formae.outputs(&world.admin, None).await.unwrap().remove(0);
+    let stack = world.control.state.outputs(&world.admin, None).await.unwrap().remove(0);
     stack.outputs.into_iter().chain(stack.unavailable.into_iter().map(|name| (name, Json::Null))).collect()
 }
 
@@ -124,7 +124,7 @@ async fn a_failed_apply_keeps_a_secret_output() {
     };
     let world = World::with(Cloud::default(), release("v1")).await;
     fail(&world, Operation::Update, "a", release("v2")).await;
-    let key = world.control.formae.secret_output(&world.admin, None, "db", "key").await.unwrap();
+    let key = world.control.state.secret_output(&world.admin, None, "db", "key").await.unwrap();
     assert_eq!(key.expose(), "key-v1");
 }
 

@@ -71,7 +71,7 @@ impl Estate {
         let all = StackFilter::default();
 
         let plan = async { control.formae.plan(developer, &request).await.unwrap() };
-        let list = async { control.formae.entries(developer, None, Some("own"), None).await.unwrap() };
+        let list = async { control.state.entries(developer, None, Some("own"), None).await.unwrap() };
         let page = async { control.overview.stack_page(developer, &all, 2, 0).await.unwrap() };
         let cadence = Cadence { others: Some(3_600_000), by_type: Vec::new() };
         let mut syncs = SyncTimers::default();

@@ -158,7 +158,7 @@ async fn one_approval_does_not_make_the_target_shared() {
         simulate: false,
         options: RequestOptions::default(),
     };
-    assert_refused(world.control.formae.move_resource(&world.admin, &moving).await, "`prod`");
+    assert_refused(world.control.state.move_resource(&world.admin, &moving).await, "`prod`");
     pass(&world, Proposal::Move(moving)).await;
     assert_refused(world.apply(beside("third")).await, "`prod`");
 

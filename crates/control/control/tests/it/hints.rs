@@ -185,7 +185,7 @@ fn seal_of_pin() -> Json {
 }
 
 async fn shown_attributes(world: &World, label: &str) -> Json {
-    let mut entries = world.control.formae.entries(&world.admin, None, None, Some(label)).await.unwrap();
+    let mut entries = world.control.state.entries(&world.admin, None, None, Some(label)).await.unwrap();
     entries.remove(0).attributes.unwrap()
 }
 
@@ -269,7 +269,7 @@ async fn forgetting_secret_content_warns_that_discovery_can_read_it() {
         options: RequestOptions::default(),
     };
     let warnings =
-        world.control.formae.forget_resources(&world.admin, &request).await.unwrap().planned.warnings;
+        world.control.state.forget_resources(&world.admin, &request).await.unwrap().planned.warnings;
     let warning =
         warnings.iter().find(|warning| warning.message.contains("state that reaches the blob")).unwrap();
     assert_eq!(

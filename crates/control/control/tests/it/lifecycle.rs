@@ -152,10 +152,10 @@ async fn a_dependency_can_be_removed_from_the_state() {
     let resources = vec!["a2".to_owned()];
     let request =
         ForgetResources { project_id: None, resources, simulate: false, options: RequestOptions::default() };
-    let forgotten = world.control.formae.forget_resources(&world.admin, &request).await.unwrap();
+    let forgotten = world.control.state.forget_resources(&world.admin, &request).await.unwrap();
     assert_eq!(forgotten.planned.warnings.len(), 2, "{:?}", forgotten.planned.warnings);
     world.succeeds(&forgotten.operation.unwrap()).await;
-    assert_eq!(world.control.formae.entries(&world.admin, None, None, None).await.unwrap().len(), 3);
+    assert_eq!(world.control.state.entries(&world.admin, None, None, None).await.unwrap().len(), 3);
 
     // The former dependents can still be restored and destroyed.
     world.put("waits0", "by hand");

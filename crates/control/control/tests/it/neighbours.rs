@@ -227,9 +227,9 @@ async fn the_outputs_of_a_closed_stack_follow_a_rename_and_a_move_without_blocki
     let outputs = json!({ "name": name, "secret": secret });
     world.apply(with(site("prod"), "/Stacks/0/Outputs", outputs)).await.unwrap();
     let output = async || {
-        let secret = world.control.formae.secret_output(&world.admin, None, "prod", "secret").await;
+        let secret = world.control.state.secret_output(&world.admin, None, "prod", "secret").await;
         assert_eq!(secret.unwrap().expose(), &json!("a-dev0"));
-        let all = world.control.formae.outputs(&world.admin, None).await.unwrap();
+        let all = world.control.state.outputs(&world.admin, None).await.unwrap();
         all.into_iter().find(|outputs| outputs.stack == "prod").unwrap().outputs.get("name").cloned()
     };
     let dev = world.developer(&[]);
@@ -249,7 +249,7 @@ async fn the_outputs_of_a_closed_stack_follow_a_rename_and_a_move_without_blocki
         options: RequestOptions::default(),
     };
     world
-        .succeeds(&world.control.formae.move_resource(&dev, &request).await.unwrap().operation.unwrap())
+        .succeeds(&world.control.state.move_resource(&dev, &request).await.unwrap().operation.unwrap())
         .await;
     assert_eq!(output().await, Some(json!("a-dev0")));
 }
@@ -280,7 +280,7 @@ async fn nothing_moves_out_of_a_stack_whose_secrets_are_denied() {
         simulate: false,
         options: RequestOptions::default(),
     };
-    let state = &world.control.formae;
+    let state = &world.control.state;
     let refused = state.move_resource(&dev, &moving("b-dev/moved")).await;
     assert_eq!(missing(refused), ["stack-secrets:ReadStackSecrets stack:a-dev"]);
     let renamed = state.move_resource(&dev, &moving("renamed")).await.unwrap();

@@ -51,7 +51,7 @@ impl World {
     }
 
     async fn owners_in_state(&self) -> Vec<String> {
-        let entries = self.control.formae.entries(&self.admin, None, None, None).await.unwrap();
+        let entries = self.control.state.entries(&self.admin, None, None, None).await.unwrap();
         entries.iter().map(|entry| format!("{}/{}@{}", entry.stack, entry.label, entry.target)).collect()
     }
 
@@ -139,7 +139,7 @@ async fn in_an_uncertain_place_nothing_is_deleted_or_forgotten_until_the_user_de
         simulate: false,
         options: RequestOptions::default(),
     };
-    let forgotten = world.control.formae.forget_resources(&world.admin, &request).await.unwrap();
+    let forgotten = world.control.state.forget_resources(&world.admin, &request).await.unwrap();
     world.succeeds(&forgotten.operation.unwrap()).await;
     world.apply(moved).await.unwrap();
     assert_eq!((world.deletes(), world.owners_in_state().await), (0, vec!["a/old@there".to_owned()]));

@@ -84,7 +84,7 @@ async fn files_that_were_applied_together_have_nothing_to_do_alone() {
     for own in files {
         assert_quiet(&apply(&world, alone(&world, own)).await);
     }
-    let stacks = world.control.formae.outputs(&world.admin, None).await.unwrap();
+    let stacks = world.control.state.outputs(&world.admin, None).await.unwrap();
     let found: Vec<_> =
         stacks.iter().map(|stack| (stack.source_file.as_deref(), stack.outputs.len())).collect();
     assert_eq!(found, [(Some("a.pkl"), 0), (Some("b.pkl"), 1)]);

@@ -234,7 +234,7 @@ async fn a_scope_that_cannot_be_fetched_allows_only_edits_of_the_state() {
     let resources = vec!["a1".to_owned()];
     let options = RequestOptions::default();
     let request = ForgetResources { project_id: None, resources, simulate: false, options };
-    let forgotten = world.control.formae.forget_resources(&world.admin, &request).await.unwrap();
+    let forgotten = world.control.state.forget_resources(&world.admin, &request).await.unwrap();
     world.succeeds(&forgotten.operation.unwrap()).await;
 }
 

@@ -419,7 +419,7 @@ async fn an_older_version_never_stands_in_and_the_state_can_still_be_edited() {
         simulate: false,
         options: RequestOptions::default(),
     };
-    let refused = locked(NEW).scope(server.control.formae.move_resource(&server.admin, &moving)).await;
+    let refused = locked(NEW).scope(server.control.state.move_resource(&server.admin, &moving)).await;
     assert!(refused.unwrap_err().message.contains("uses the older version 1.9.0"));
 
     server.restart_with(&[OLD]).await;
@@ -432,7 +432,7 @@ async fn an_older_version_never_stands_in_and_the_state_can_still_be_edited() {
         options: RequestOptions::default(),
     };
     let forgotten =
-        locked(OLD).scope(server.control.formae.forget_resources(&server.admin, &forgetting)).await;
+        locked(OLD).scope(server.control.state.forget_resources(&server.admin, &forgetting)).await;
     server.finish(forgotten.unwrap().operation.as_ref()).await;
     assert_eq!(server.calls(), ["a 1.9.0"]);
 }

@@ -88,7 +88,7 @@ async fn an_alias_moves_a_stack_with_its_settings_and_does_not_extend_its_ttl() 
     world.apply(new.clone()).await.unwrap();
     assert_eq!(stacks(&world).await, ["b:1", "new:2"]);
     assert_eq!(world.cloud().objects.len(), 3);
-    assert_eq!(world.control.formae.outputs(&world.admin, None).await.unwrap()[0].outputs["name"], "a0");
+    assert_eq!(world.control.state.outputs(&world.admin, None).await.unwrap()[0].outputs["name"], "a0");
 
     // The alias has done its work, even if the old label is used again.
     let mut reused = forma("old", 1);

@@ -25,8 +25,7 @@ impl World {
     }
 
     pub(crate) async fn shown_state(&self, label: &str) -> Json {
-        let entry =
-            self.control.formae.entries(&self.admin, None, None, Some(label)).await.unwrap().remove(0);
+        let entry = self.control.state.entries(&self.admin, None, None, Some(label)).await.unwrap().remove(0);
         json!({ "properties": entry.properties, "attributes": entry.attributes })
     }
 
@@ -99,7 +98,7 @@ async fn discovery_conceals_the_secrets_of_retained_and_forgotten_objects() {
         simulate: false,
         options: RequestOptions::default(),
     };
-    let forgotten = world.control.formae.forget_resources(&world.admin, &request).await.unwrap();
+    let forgotten = world.control.state.forget_resources(&world.admin, &request).await.unwrap();
     world.succeeds(&forgotten.operation.unwrap()).await;
     world.apply(forma("a", 1)).await.unwrap();
 

@@ -40,7 +40,7 @@ impl World {
     }
 
     async fn moved(&self, request: MoveResource) -> Outcome {
-        self.finished(self.control.formae.move_resource(&self.admin, &request).await).await
+        self.finished(self.control.state.move_resource(&self.admin, &request).await).await
     }
 
     async fn applied_from(&self, options: RequestOptions, mode: Mode, forma: Json) -> Outcome {
@@ -50,12 +50,12 @@ impl World {
     }
 
     async fn addresses(&self) -> Vec<String> {
-        let entries = self.control.formae.entries(&self.admin, None, None, None).await.unwrap();
+        let entries = self.control.state.entries(&self.admin, None, None, None).await.unwrap();
         entries.iter().map(|entry| format!("{}/{}", entry.stack, entry.label)).collect()
     }
 
     async fn outputs(&self) -> Json {
-        let stacks = self.control.formae.outputs(&self.admin, None).await.unwrap();
+        let stacks = self.control.state.outputs(&self.admin, None).await.unwrap();
         stacks.into_iter().map(|outputs| (outputs.stack, json!(outputs.outputs))).collect()
     }
 
@@ -109,7 +109,7 @@ async fn a_stack_that_loses_its_last_resource_is_removed_and_its_outputs_go_alon
 async fn a_move_needs_a_source_a_free_destination_and_the_approved_plan() {
     let world = World::with(Cloud::default(), forma("a", 2)).await;
     let other = MoveResource { simulate: true, ..moving("a0", "other") };
-    let other = world.control.formae.move_resource(&world.admin, &other).await.unwrap().planned.hash;
+    let other = world.control.state.move_resource(&world.admin, &other).await.unwrap().planned.hash;
     for (request, code, text) in [
         (moving("a9", "new"), ErrorCode::ValidationFailed, "There is no resource `a9`"),
         (moving("a0", "a1"), ErrorCode::NameConflict, "`a/MEM::Test::Thing/a1` is already in the state"),
@@ -163,7 +163,7 @@ async fn the_state_of_another_project_is_edited_only_with_take_over() {
     let forget = async |options| {
         let resources = vec!["new".to_owned()];
         let request = ForgetResources { project_id: None, resources, simulate: false, options };
-        world.finished(world.control.formae.forget_resources(&world.admin, &request).await).await
+        world.finished(world.control.state.forget_resources(&world.admin, &request).await).await
     };
     assert_foreign(forget(from("one", false)).await);
     forget(from("one", true)).await.unwrap();

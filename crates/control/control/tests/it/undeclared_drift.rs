@@ -113,7 +113,7 @@ async fn the_marks_of_a_plugin_are_no_attributes() {
     let world = world().await;
     world.provider.next(Operation::Create, "box", How::Answer(json!({ "name": "box", "$adopted": ["a1"] })));
     world.apply(forma(json!({}))).await.unwrap();
-    let mut entries = world.control.formae.entries(&world.admin, None, None, Some("box")).await.unwrap();
+    let mut entries = world.control.state.entries(&world.admin, None, None, Some("box")).await.unwrap();
     assert_eq!(entries.remove(0).attributes, Some(json!({ "name": "box" })));
 }
 

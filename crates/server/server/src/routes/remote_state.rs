@@ -27,7 +27,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
 
 async fn outputs(Admitted { app, principal, query }: Admitted) -> RouteResult {
     let stack = query.text(STACK.name).ok_or_else(|| ApiFailure::validation("`stack` is required"))?;
-    let found = app.control.formae.readable_outputs(&principal, query.project().as_ref(), stack).await?;
+    let found = app.control.state.readable_outputs(&principal, query.project().as_ref(), stack).await?;
     let public = found.public.iter().map(|(name, value)| (name.as_str(), output(value, false)));
     let secret = found.secret.iter().map(|(name, value)| (name.as_str(), output(value.expose(), true)));
     let state = serde_json::json!({

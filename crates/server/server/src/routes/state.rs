@@ -85,7 +85,7 @@ async fn list(Admitted { app, principal, query }: Admitted) -> RouteResult {
         Some(id) => app.control.inventory.formation_state(&principal, &id.into(), address).await?,
         None => {
             app.control
-                .formae
+                .state
                 .entries(&principal, query.project().as_ref(), query.text(ONLY_STACK.name), address)
                 .await?
         }
@@ -98,14 +98,14 @@ async fn remove(Admitted { app, principal, query }: Admitted, request: Request) 
     let reader = BodyReader::in_project(Gate::ApplyForma, app.options.forma_body);
     let body: wire::StateCommand = reader.read(&app, &principal, request).await?;
     let request = remove_request(body, &query)?;
-    applied(detached(async move { app.control.formae.forget_resources(&principal, &request).await }).await?)
+    applied(detached(async move { app.control.state.forget_resources(&principal, &request).await }).await?)
 }
 
 async fn move_resource(Admitted { app, principal, query }: Admitted, request: Request) -> RouteResult {
     let reader = BodyReader::in_project(Gate::ApplyForma, app.options.forma_body);
     let body: wire::StateMove = reader.read(&app, &principal, request).await?;
     let request = move_request(body, &query)?;
-    applied(detached(async move { app.control.formae.move_resource(&principal, &request).await }).await?)
+    applied(detached(async move { app.control.state.move_resource(&principal, &request).await }).await?)
 }
 
 /// Converts the body and query of a removal to the request of its use case.
@@ -145,7 +145,7 @@ pub(super) fn move_request(
 }
 
 async fn outputs(Admitted { app, principal, query }: Admitted) -> RouteResult {
-    let found = app.control.formae.outputs(&principal, query.project().as_ref()).await?;
+    let found = app.control.state.outputs(&principal, query.project().as_ref()).await?;
     ok(&found)
 }
 
@@ -154,7 +154,7 @@ async fn secret_output(Admitted { app, principal, query }: Admitted) -> RouteRes
     let (Some(stack), Some(name)) = (query.text(STACK.name), query.text(OUTPUT.name)) else {
         return Err(ApiFailure::validation("`stack` and `name` are required"));
     };
-    let value = app.control.formae.secret_output(&principal, query.project().as_ref(), stack, name).await?;
+    let value = app.control.state.secret_output(&principal, query.project().as_ref(), stack, name).await?;
     let outputs = [(name.to_owned(), value.into_exposed())].into_iter().collect();
     ok(&wire::StackOutputs { stack: stack.to_owned(), outputs, ..Default::default() })
 }

@@ -82,7 +82,7 @@ async fn export(Admitted { app, principal, query }: Admitted) -> RouteResult {
     let Some(stack) = query.text(STACK.name) else {
         return Err(ApiFailure::validation("`stack` is required"));
     };
-    let export = app.control.formae.export(&principal, project.as_ref(), stack, app.options.exporter).await?;
+    let export = app.control.state.export(&principal, project.as_ref(), stack, app.options.exporter).await?;
     let view = wire::TerraformExport {
         files: export.files.into_iter().map(file_view).collect(),
         copies: export.copies.into_iter().map(copy_view).collect(),

@@ -1,5 +1,5 @@
 //! Outputs that hold a secret. A stack's record keeps the whole declaration encrypted, and only
-//! [`Formae::secret_output`] opens it for a caller.
+//! [`State::secret_output`] opens it for a caller.
 
 use super::outputs::{OutputDeclarations, follow, is_secret};
 use super::{STACK, StackDoc, StackRecord};

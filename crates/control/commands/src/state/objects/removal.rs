@@ -2,7 +2,7 @@
 
 use super::steps::{EditedRow, edited_group};
 use super::{NamedObjects, check_answer, settled_object};
-use crate::formae::Formae;
+use crate::formae::State;
 use crate::state::ListedRow;
 use formwork_core_model::group::{Edit, InnerAction, ObjectChange};
 use formwork_core_model::{EditRole, Failure, Object, Patch, ProjectId, Row, RowId};
@@ -14,7 +14,7 @@ use formwork_engine::{EditAnswer, EditQuestion};
 use formwork_services::error::ControlError;
 use std::collections::BTreeMap;
 
-impl Formae {
+impl State {
     /// Adds a step for each group that loses some of these objects. They stay at their providers.
     ///
     /// # Errors

@@ -2,7 +2,7 @@
 
 use super::NamedObjects;
 use super::list::{entry_in, state_object};
-use crate::formae::Formae;
+use crate::formae::State;
 use crate::state::{ListedRow, entry};
 use formwork_access::authorise;
 use formwork_access::stacks::{PLAN, stack_request};
@@ -19,7 +19,7 @@ use formwork_services::types::catalog::TypeCatalog;
 /// The most addresses that an error lists.
 const MAX_LISTED: usize = 10;
 
-impl Formae {
+impl State {
     /// If the last run of a group failed, fills its row with the objects in its plugin's state, which the response to such
     /// a run lacks.
     ///

@@ -66,7 +66,7 @@ async fn state_rm_deletes_a_kept_generator() {
     let resources = vec!["password".to_owned()];
     let request =
         ForgetResources { project_id: None, resources, simulate: false, options: RequestOptions::default() };
-    let forgotten = world.control.formae.forget_resources(&world.admin, &request).await.unwrap();
+    let forgotten = world.control.state.forget_resources(&world.admin, &request).await.unwrap();
     world.succeeds(&forgotten.operation.unwrap()).await;
     assert_ne!(value_of_new_user(&world).await, password);
 }

@@ -19,10 +19,7 @@ async fn objects_are_shown_only_to_those_who_may_plan_their_stack() {
     let object = BlameQuery { address: format!("a/{BUCKET}"), ..BlameQuery::default() };
     let filter = HistoryFilter { resource: Some(object.address.clone()), ..HistoryFilter::default() };
     for (principal, count, refusal) in [(&server.admin, 1, None), (&reader, 0, Some(ErrorCode::Forbidden))] {
-        assert_eq!(
-            control.formae.entries(principal, None, None, None).await.unwrap()[0].objects.len(),
-            count
-        );
+        assert_eq!(control.state.entries(principal, None, None, None).await.unwrap()[0].objects.len(), count);
         assert_eq!(control.overview.resources(principal, &search, 10, 0).await.unwrap().total, count);
         assert_eq!(control.history.blame(principal, &call).await.unwrap().objects.len(), count);
         assert_eq!(control.history.blame(principal, &object).await.err().map(|error| error.code), refusal);
@@ -34,7 +31,7 @@ async fn objects_are_shown_only_to_those_who_may_plan_their_stack() {
 #[tokio::test(start_paused = true)]
 async fn an_address_needs_its_call_only_if_several_have_it() {
     let server = Server::allowing(MODULE_TYPE, &["*"]).await;
-    let state = &server.control.formae;
+    let state = &server.control.state;
     let found = state.entries(&server.admin, None, None, Some(BUCKET)).await.unwrap();
     assert_eq!(found[0].label, format!("a/{BUCKET}"));
     server.apply(&server.admin, ("b", "other"), &[]).await.unwrap();
@@ -95,7 +92,7 @@ async fn every_kind_of_group_shows_its_objects_without_the_marks_for_the_planner
     for type_name in GROUP_TYPES {
         let server = Server::allowing(type_name, &["*"]).await;
         server.apply(&server.admin, ("a", "sealed"), &[]).await.unwrap();
-        let shown = server.control.formae.entries(&server.admin, None, None, Some("a")).await.unwrap();
+        let shown = server.control.state.entries(&server.admin, None, None, Some("a")).await.unwrap();
         let expected = json!({ "resources": { BUCKET: { "name": "sealed" } } });
         assert_eq!(shown[0].attributes, Some(expected), "{type_name}");
     }

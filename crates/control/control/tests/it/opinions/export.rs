@@ -41,7 +41,7 @@ impl Scene {
         let layer = Layer::Policies(vec![Policy { id: "p".to_owned(), document: Some(Arc::new(document)) }]);
         let subject = Arc::new(Subject::new(layer));
         let caller = Principal { actor: "leaver".into(), role: Role::User, subject, ..self.admin.clone() };
-        Ok(self.control.formae.export(&caller, None, stack, Some(SPY)).await?.notes)
+        Ok(self.control.state.export(&caller, None, stack, Some(SPY)).await?.notes)
     }
 }
 

@@ -274,7 +274,7 @@ async fn private_bytes_survive_failures_and_moves() {
         simulate: false,
         options: RequestOptions::default(),
     };
-    let moving = scene.control.formae.move_resource(&scene.admin, &request).await.unwrap().operation.unwrap();
+    let moving = scene.control.state.move_resource(&scene.admin, &request).await.unwrap().operation.unwrap();
     scene.control.operations.wait(&moving).await.unwrap();
 
     let mut request = scene.request(&json!({ "moved": { "value": "2" }, "b": { "value": "2" } }));

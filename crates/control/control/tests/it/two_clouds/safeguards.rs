@@ -17,7 +17,7 @@ async fn a_stack_passes_its_safeguards_on_and_a_resource_can_override_them() {
     patch["Stacks"] = json!([]);
     patch["KnownStacks"] = json!(["net"]);
     site.run(site.patch_request(patch)).await.unwrap();
-    let entries = async || site.control.formae.entries(&site.admin, None, None, None).await.unwrap();
+    let entries = async || site.control.state.entries(&site.admin, None, None, None).await.unwrap();
     let policies: Vec<_> = entries().await.into_iter().map(|entry| entry.deletion_policy).collect();
     assert_eq!(policies, ["retain", "retain", "delete"]);
 
@@ -32,7 +32,7 @@ async fn a_stack_passes_its_safeguards_on_and_a_resource_can_override_them() {
 async fn the_state_of_a_formation_is_not_edited() {
     let site = Site::with_one().await;
     site.deploy("notes", template("There", "b", &[("kb", RESOURCE, json!({ "name": "kb" }))])).await;
-    let state = &site.control.formae;
+    let state = &site.control.state;
     for (source, destination) in [("one", "notes/"), ("notes/kb", "net/")] {
         let request = MoveResource {
             project_id: None,

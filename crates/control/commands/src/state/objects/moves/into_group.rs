@@ -56,7 +56,7 @@ impl ObjectMove<'_> {
         let cause = format!("`{label}` receives `{}`; nothing changes at the provider", self.source_name());
         let role = self.receives(&to.stack);
         let edited = EditedRow { stack: &to.stack, label: &label, row, outcome: Some(outcome), role, cause };
-        let step = edited.add_to(prepared, &self.formae.services.catalog);
+        let step = edited.add_to(prepared, &self.state.services.catalog);
         step.patch = Patch::Final(patch);
         if row.is_none() {
             step.references = self.target_references(&target);
@@ -88,7 +88,7 @@ impl ObjectMove<'_> {
         prepared: &mut PreparedPlan,
     ) -> Result<(), ControlError> {
         let gone = &self.source.1.id;
-        let all = stack_rows(&self.formae.services, self.context.project).await?;
+        let all = stack_rows(&self.state.services, self.context.project).await?;
         let by_id: BTreeMap<&RowId, &Row> =
             all.iter().flat_map(|(_, rows)| rows).map(|row| (&row.id, row)).collect();
         // Collect the rows that the receiver depends on. A reference from one of them to it would close a cycle.
@@ -119,7 +119,7 @@ impl ObjectMove<'_> {
                     row.label, self.source.1.label
                 );
                 let step = EditedRow::new(stack, row, EditRole::Follows, cause)
-                    .add_to(prepared, &self.formae.services.catalog);
+                    .add_to(prepared, &self.state.services.catalog);
                 step.references.retain(|other| other.existing() != Some(gone));
                 if !awaited.contains(&row.id) && !step.references.contains(receiver) {
                     step.references.push(receiver.clone());

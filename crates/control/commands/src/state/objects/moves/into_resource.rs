@@ -45,7 +45,7 @@ impl ObjectMove<'_> {
         let (target, answer) = self.deliver(&Edit::Convert, None, &candidates, taken).await?;
         let resource = provisional_row("moved".into(), &stack, &type_name, &label, &target, "".into());
         let converted =
-            self.formae.pipeline.importer.read_converted(self.context, &resource, &answer.parcel).await?;
+            self.state.pipeline.importer.read_converted(self.context, &resource, &answer.parcel).await?;
         let mut converted = check_answer(&self.subject, converted)?;
         converted.object.deletion_policy = self.policy_of_resource(taken);
         if taken.edited.is_tainted {
@@ -53,7 +53,7 @@ impl ObjectMove<'_> {
         }
 
         // One object must not be managed by two resources.
-        let mut scopes = Scopes::new(&self.formae.pipeline.locator, ScopeSource::Records);
+        let mut scopes = Scopes::new(&self.state.pipeline.locator, ScopeSource::Records);
         let location = Location { project, stack: &stack, target: &target };
         if let Some(owner) = scopes
             .owners(location, &type_name, &converted.object.native_id, Some(&converted.object.echo))
@@ -79,7 +79,7 @@ impl ObjectMove<'_> {
             role: self.receives(to.stack),
             cause,
         };
-        edited.add_to(prepared, &self.formae.services.catalog).references = self.target_references(&target);
+        edited.add_to(prepared, &self.state.services.catalog).references = self.target_references(&target);
         Ok(())
     }
 

@@ -10,7 +10,7 @@ mod safeguards;
 use super::destination::{InGroup, KnownNames};
 use super::steps::{EditedRow, edited_group};
 use super::{check_answer, find_objects, groups_among, refused, settled_object};
-use crate::formae::Formae;
+use crate::formae::State;
 use crate::records::address::{Address, destination};
 use crate::records::stacks::origin::Origin;
 use crate::records::stacks::{NamedStack, RecordChanges, settings, stacks_labelled};
@@ -55,7 +55,7 @@ impl Destination<'_> {
 
 /// One move while it is planned.
 struct ObjectMove<'a> {
-    formae: &'a Formae,
+    state: &'a State,
     context: EditContext<'a>,
     source: &'a ListedRow,
     object: &'a Object,
@@ -67,7 +67,7 @@ struct ObjectMove<'a> {
     subject: String,
 }
 
-impl Formae {
+impl State {
     /// Shows or starts a move whose source or destination is in a group; `None` if neither is.
     ///
     /// # Errors
@@ -103,7 +103,7 @@ impl Formae {
         self.pipeline.locks.ensure_idle(caller, &source.1.stack).await?;
         self.pipeline.versions.follow([source.1.stack.clone()].into()).await?;
         let moving = ObjectMove {
-            formae: self,
+            state: self,
             context: EditContext { caller, project, targets: &targets },
             source,
             object: settled_object(source)?,
@@ -210,7 +210,7 @@ impl ObjectMove<'_> {
         let holder = question.row.unwrap_or(own);
         let group =
             provisional_row(holder.id.clone(), &holder.stack, &type_name, &holder.label, target, id.clone());
-        self.formae.pipeline.importer.edit_group(self.context, group, question).await
+        self.state.pipeline.importer.edit_group(self.context, group, question).await
     }
 
     /// Asks for an edit of the source's own private bytes.
@@ -287,7 +287,7 @@ impl ObjectMove<'_> {
     /// Builds the plan of the move: a rename within one group, or else a departure and an arrival.
     async fn plan(&self, to: &Destination<'_>, taken: &EditAnswer) -> Result<PreparedPlan, ControlError> {
         let project = self.context.project;
-        let mut rows = self.formae.services.reader.rows(&stack_id(project, to.stack())).await?;
+        let mut rows = self.state.services.reader.rows(&stack_id(project, to.stack())).await?;
         rows.extend_from_slice(self.context.targets);
         let plan = Plan {
             format: PLAN_FORMAT,
@@ -336,7 +336,7 @@ impl ObjectMove<'_> {
         let patch = answer.edited.moved.iter().flat_map(|(new, old)| {
             ObjectChange { moved_from: Some(old), ..ObjectChange::new(new, InnerAction::Move) }.to_patch()
         });
-        edited.add_to(prepared, &self.formae.services.catalog).patch = Patch::Final(patch.collect());
+        edited.add_to(prepared, &self.state.services.catalog).patch = Patch::Final(patch.collect());
         Ok(())
     }
 
@@ -365,14 +365,14 @@ impl ObjectMove<'_> {
                 ));
             }
             EditedRow::new(stack, row, EditRole::Leaves, cause)
-                .add_to(prepared, &self.formae.services.catalog);
+                .add_to(prepared, &self.state.services.catalog);
             return Ok(());
         }
         let outcome = Some(edited_group(self.object, taken, None)?);
         let edited = EditedRow { outcome, ..EditedRow::new(stack, row, EditRole::Gives, cause) };
         let removed = taken.edited.removed.iter();
         let patch = removed.flat_map(|address| ObjectChange::new(address, InnerAction::Move).to_patch());
-        edited.add_to(prepared, &self.formae.services.catalog).patch = Patch::Final(patch.collect());
+        edited.add_to(prepared, &self.state.services.catalog).patch = Patch::Final(patch.collect());
         Ok(())
     }
 
