@@ -4,7 +4,9 @@
 
 use crate::concurrency::Requester;
 use crate::owners::{Asker, OwnerSearch, Reach};
+use crate::reads::contents::contents;
 use crate::reads::discover::{DiscoverRequest, Discoveries};
+use crate::reads::identity::identities;
 use crate::reads::observe::Observer;
 use crate::run::decisions;
 use crate::run::driver::{Driver, DriverParts, PreviousOwner, StartMode};
@@ -432,7 +434,7 @@ impl Engine {
         target: &'a Endpoint,
         objects: Vec<formwork_plugin::ManagedObject>,
     ) -> BoxFuture<'a, Result<Vec<formwork_plugin::Contents>, Failure>> {
-        Box::pin(async move { self.observer(project, actor).contents(plugin, target, objects).await })
+        Box::pin(async move { contents(&self.observer(project, actor), plugin, target, objects).await })
     }
 
     /// Asks the plugin of some groups for the identities of the objects that these resources have.
@@ -446,7 +448,7 @@ impl Engine {
         plugin: &'a dyn formwork_plugin::ResourcePlugin,
         resources: Vec<formwork_plugin::ResourceProperties>,
     ) -> BoxFuture<'a, Result<Vec<formwork_plugin::ObjectIdentity>, Failure>> {
-        Box::pin(async move { self.observer(project, actor).identities(plugin, resources).await })
+        Box::pin(async move { identities(&self.observer(project, actor), plugin, resources).await })
     }
 
     /// Prepares the searches for other rows that have the objects which a plan deletes.

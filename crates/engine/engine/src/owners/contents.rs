@@ -1,6 +1,7 @@
 //! Finds out whether an object that a rollback would delete contains those of others.
 
 use super::{OwnerSearch, RowObject};
+use crate::reads::contents::contents;
 use formwork_core_model::{ErrorCode, Failure, Row};
 use formwork_plugin::{Fate, ManagedObject};
 
@@ -17,7 +18,7 @@ impl OwnerSearch {
         };
         let deleted =
             ManagedObject::new(object.type_name.clone(), Some(object.native_id.clone()), Fate::Deleted);
-        let all = self.observer.contents(&*plugin, &target.into(), vec![deleted]).await?;
+        let all = contents(&self.observer, &*plugin, &target.into(), vec![deleted]).await?;
         let Some(first) = all.iter().find_map(|contents| contents.unmanaged.first()) else { return Ok(()) };
         let message = format!("kept, because it contains unmanaged objects, such as {first}.");
         Err(Failure { code: ErrorCode::UnmanagedContents.as_str().to_owned(), message, meta: None })

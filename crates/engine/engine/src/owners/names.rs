@@ -7,6 +7,7 @@
 
 use super::places::config;
 use super::{ObjectToDelete, OwnerSearch};
+use crate::reads::identity::identities;
 use formwork_core_model::{
     Json, Object, Path, PinnedType, Planned, PlannedLeaf, ResourceKind, Row, RowId, Schema, StackId, Stored,
     StoredLeaf, TargetName, Tree, TypeAbilities, TypeCapabilities, TypeName, TypeRules, canonical, same,
@@ -198,7 +199,7 @@ impl OwnerSearch {
             ResourceProperties::new(subject.type_name.clone(), subject.properties.clone())
         };
         let resources = subjects.iter().map(resource).collect();
-        let answer = self.observer.identities(&*plugin, resources).await;
+        let answer = identities(&self.observer, &*plugin, resources).await;
         // A plugin need not know this call, and one that is away fails the create or the delete too.
         answer.unwrap_or_else(|failure| {
             tracing::debug!(reason = failure.message, "a plugin does not identify its objects");

@@ -49,39 +49,37 @@ impl Transition {
     }
 }
 
-impl Observer {
-    /// Asks a plugin which other objects are lost with the deleted ones. Its texts are redacted and truncated.
-    pub(crate) async fn contents(
-        &self,
-        plugin: &dyn ResourcePlugin,
-        target: &Endpoint,
-        objects: Vec<ManagedObject>,
-    ) -> Result<Vec<Contents>, Failure> {
-        let config = TargetLocation::of_row(Some(&target.row)).config(self, &target.secrets).await?;
-        let _turn = Requester::turn().await;
-        self.shared.rates.bucket(plugin).acquire(Share::Whole).await;
-        let context = self.context(TIMEOUT_MILLIS);
-        let fates: Vec<Fate> = objects.iter().map(|object| object.fate).collect();
-        let call = plugin.list_contents(&context, ContentsRequest::new(config.for_plugin(plugin), objects));
-        let response = bounded(plugin.namespace(), TIMEOUT_MILLIS, call).await;
-        let mut all = response_or_failure(response, &config.redactor)?;
-        // The response is not trusted: check its indices, limit its size and redact its texts.
-        for contents in &mut all {
-            if fates.get(contents.deleted) != Some(&Fate::Deleted)
-                || contents.managed.iter().any(|index| *index >= fates.len())
-            {
-                let message = "the plugin's response is about an object that was not in the request";
-                return Err(Failure::new(ErrorCode::PluginUnavailable, message));
-            }
-            let cut = contents.unmanaged.len().saturating_sub(MAX_TEXTS);
-            contents.unnamed = contents.unnamed.saturating_add(cut);
-            contents.unmanaged.truncate(MAX_TEXTS);
-            contents.warnings.truncate(MAX_TEXTS);
-            let texts = contents.unmanaged.iter_mut().chain(&mut contents.warnings);
-            for text in texts.chain(&mut contents.refusal).chain([&mut contents.relation]) {
-                *text = config.redactor.text(text).chars().take(MAX_TEXT).collect();
-            }
+/// Asks a plugin which other objects are lost with the deleted ones. Its texts are redacted and truncated.
+pub(crate) async fn contents(
+    observer: &Observer,
+    plugin: &dyn ResourcePlugin,
+    target: &Endpoint,
+    objects: Vec<ManagedObject>,
+) -> Result<Vec<Contents>, Failure> {
+    let config = TargetLocation::of_row(Some(&target.row)).config(observer, &target.secrets).await?;
+    let _turn = Requester::turn().await;
+    observer.shared.rates.bucket(plugin).acquire(Share::Whole).await;
+    let context = observer.context(TIMEOUT_MILLIS);
+    let fates: Vec<Fate> = objects.iter().map(|object| object.fate).collect();
+    let call = plugin.list_contents(&context, ContentsRequest::new(config.for_plugin(plugin), objects));
+    let response = bounded(plugin.namespace(), TIMEOUT_MILLIS, call).await;
+    let mut all = response_or_failure(response, &config.redactor)?;
+    // The response is not trusted: check its indices, limit its size and redact its texts.
+    for contents in &mut all {
+        if fates.get(contents.deleted) != Some(&Fate::Deleted)
+            || contents.managed.iter().any(|index| *index >= fates.len())
+        {
+            let message = "the plugin's response is about an object that was not in the request";
+            return Err(Failure::new(ErrorCode::PluginUnavailable, message));
         }
-        Ok(all)
+        let cut = contents.unmanaged.len().saturating_sub(MAX_TEXTS);
+        contents.unnamed = contents.unnamed.saturating_add(cut);
+        contents.unmanaged.truncate(MAX_TEXTS);
+        contents.warnings.truncate(MAX_TEXTS);
+        let texts = contents.unmanaged.iter_mut().chain(&mut contents.warnings);
+        for text in texts.chain(&mut contents.refusal).chain([&mut contents.relation]) {
+            *text = config.redactor.text(text).chars().take(MAX_TEXT).collect();
+        }
     }
+    Ok(all)
 }

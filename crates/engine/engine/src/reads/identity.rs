@@ -12,35 +12,33 @@ const TIMEOUT_MILLIS: u64 = 60_000;
 /// The size, in bytes, above which a request is split. The response must fit into a message too.
 const REQUEST_BYTES: usize = 2 * 1024 * 1024;
 
-impl Observer {
-    /// Asks a plugin for the identities of the objects of `resources`, in several requests if they are large. The
-    /// plugin gets no target and calls no provider, so the rate limit does not apply.
-    pub(crate) async fn identities(
-        &self,
-        plugin: &dyn ResourcePlugin,
-        resources: Vec<ResourceProperties>,
-    ) -> Result<Vec<ObjectIdentity>, Failure> {
-        let redactor = OperationRedactor::new(&SecretSlots::new());
-        let mut all = Vec::new();
-        let mut first = 0;
-        for batch in batches(resources, REQUEST_BYTES) {
-            let count = batch.len();
-            let context = self.context(TIMEOUT_MILLIS);
-            let call = plugin.identify_objects(&context, IdentifyRequest::new(batch));
-            let response = bounded(plugin.namespace(), TIMEOUT_MILLIS, call).await;
-            for mut identity in response_or_failure(response, &redactor)? {
-                if identity.resource >= count {
-                    let message = "the plugin's response is about a resource that was not in the request";
-                    return Err(Failure::new(ErrorCode::PluginUnavailable, message));
-                }
-                // Turn the index within the batch into one within `resources`.
-                identity.resource += first;
-                all.push(identity);
+/// Asks a plugin for the identities of the objects of `resources`, in several requests if they are large. The
+/// plugin gets no target and calls no provider, so the rate limit does not apply.
+pub(crate) async fn identities(
+    observer: &Observer,
+    plugin: &dyn ResourcePlugin,
+    resources: Vec<ResourceProperties>,
+) -> Result<Vec<ObjectIdentity>, Failure> {
+    let redactor = OperationRedactor::new(&SecretSlots::new());
+    let mut all = Vec::new();
+    let mut first = 0;
+    for batch in batches(resources, REQUEST_BYTES) {
+        let count = batch.len();
+        let context = observer.context(TIMEOUT_MILLIS);
+        let call = plugin.identify_objects(&context, IdentifyRequest::new(batch));
+        let response = bounded(plugin.namespace(), TIMEOUT_MILLIS, call).await;
+        for mut identity in response_or_failure(response, &redactor)? {
+            if identity.resource >= count {
+                let message = "the plugin's response is about a resource that was not in the request";
+                return Err(Failure::new(ErrorCode::PluginUnavailable, message));
             }
-            first += count;
+            // Turn the index within the batch into one within `resources`.
+            identity.resource += first;
+            all.push(identity);
         }
-        Ok(all)
+        first += count;
     }
+    Ok(all)
 }
 
 /// Splits resources into lists of at most `limit` bytes. A larger resource gets a list of its own.

@@ -10,7 +10,7 @@ pub(crate) mod discover;
 mod discovery_filters;
 mod discovery_lists;
 pub(crate) mod group_edits;
-mod identity;
+pub(crate) mod identity;
 pub(crate) mod import;
 pub(crate) mod observe;
 mod observe_by_list;
