@@ -7,8 +7,8 @@ use crate::change::{awaited_by, hint, is_always_sent};
 use formwork_core_model::generator::GENERATION;
 use formwork_core_model::group::{OUTPUTS, RESOURCES, UNSAVED};
 use formwork_core_model::{
-    Cause, CauseKind, CauseLink, Certainty, Diagnostic, ErrorCode, PatchOp, Path, Planned, PlannedLeaf,
-    REAPED, Ref, ResourceDesired, Row, SourceRange,
+    Cause, CauseKind, CauseLink, Certainty, PatchOp, Path, Planned, PlannedLeaf, REAPED, Ref,
+    ResourceDesired, Row, SourceRange,
 };
 
 /// The most links that a cause copies from another step's cause. This keeps causes readable, and keeps the
@@ -34,31 +34,6 @@ pub(crate) fn property_place(
         return None;
     }
     index.request.desired.source_map.place(&resource.properties_path.join(path))
-}
-
-impl RequestIndex<'_> {
-    /// An error at a resource's declaration.
-    pub(crate) fn resource_error(
-        &self,
-        resource: &ResourceDesired,
-        code: ErrorCode,
-        message: String,
-    ) -> Diagnostic {
-        Diagnostic::error(code, resource.path.clone(), message).at(declaration_place(self, resource))
-    }
-
-    /// An error at a path among a resource's properties.
-    pub(crate) fn property_error(
-        &self,
-        resource: &ResourceDesired,
-        path: &Path,
-        code: ErrorCode,
-        message: String,
-    ) -> Diagnostic {
-        let full = resource.properties_path.join(path);
-        let place = self.request.desired.source_map.place(&full);
-        Diagnostic::error(code, full, message).at(place)
-    }
 }
 
 /// A one-link cause at a resource's declaration. `what` continues a sentence that begins with the label.

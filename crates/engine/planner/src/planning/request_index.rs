@@ -5,15 +5,17 @@
 //! A tombstone is the row of a deleted resource.
 
 use super::ambiguity::Separation;
+use super::cause::declaration_place;
 use super::matching::UncheckedMove;
 use super::new_labels::NewLabels;
 use crate::change::{IgnoredChanges, is_private};
 use crate::graph::narrow;
 use crate::{Import, ImportKey, PlanRequest};
 use formwork_core_model::{
-    Diagnostics, EdgeKind, Label, Matching, Mode, Object, Observation, RefTarget, ResourceDesired, Row,
-    RowId, RowRef, RowStatus, Schema, StackDesired, StackId, StackKey, Stored, Suggest, TARGET_STACK,
-    TARGET_TYPE, TargetName, TypeAbilities, TypeCapabilities, TypeName, TypeRules, UnknownType, group,
+    Diagnostic, Diagnostics, EdgeKind, ErrorCode, Label, Matching, Mode, Object, Observation, Path,
+    RefTarget, ResourceDesired, Row, RowId, RowRef, RowStatus, Schema, StackDesired, StackId, StackKey,
+    Stored, Suggest, TARGET_STACK, TARGET_TYPE, TargetName, TypeAbilities, TypeCapabilities, TypeName,
+    TypeRules, UnknownType, group,
 };
 use rustc_hash::{FxHashMap, FxHashSet};
 use std::collections::BTreeSet;
@@ -567,6 +569,29 @@ impl<'a> RequestIndex<'a> {
             (Some(_), Some(_)) => Referent::Several,
             _ => Referent::Nothing,
         }
+    }
+
+    /// An error at a resource's declaration.
+    pub(crate) fn resource_error(
+        &self,
+        resource: &ResourceDesired,
+        code: ErrorCode,
+        message: String,
+    ) -> Diagnostic {
+        Diagnostic::error(code, resource.path.clone(), message).at(declaration_place(self, resource))
+    }
+
+    /// An error at a path among a resource's properties.
+    pub(crate) fn property_error(
+        &self,
+        resource: &ResourceDesired,
+        path: &Path,
+        code: ErrorCode,
+        message: String,
+    ) -> Diagnostic {
+        let full = resource.properties_path.join(path);
+        let place = self.request.desired.source_map.place(&full);
+        Diagnostic::error(code, full, message).at(place)
     }
 }
 
