@@ -75,6 +75,13 @@ pub(crate) enum Token<'a> {
 /// The pieces of the text of a `sub`: `${Name}` is a name, `$${` an escaped `${`, `${body.…}` is
 /// left for the time a tool is called, and a `${` without its brace, or with nothing in it, is text.
 pub(crate) fn tokens(text: &str) -> Vec<Token<'_>> {
+    scan(text).0
+}
+
+/// The [`tokens`] of a text, and whether it has a stray `${`: one that begins no name and escapes nothing, since it has
+/// no closing brace, or nothing before it.
+pub(crate) fn scan(text: &str) -> (Vec<Token<'_>>, bool) {
+    let mut has_stray = false;
     let mut tokens = Vec::new();
     let mut rest = text;
     let mut from = 0;
@@ -92,31 +99,13 @@ pub(crate) fn tokens(text: &str) -> Vec<Token<'_>> {
             rest = &here[name.len() + 3..];
             from = 0;
         } else {
+            has_stray |= here.starts_with("${") && token_name(here).is_none();
             // Beyond a tool's token as a whole, so that nothing within it is read.
             from = at + token_name(here).map_or(1, |name| name.len() + 3);
         }
     }
     push_text(&mut tokens, rest);
-    tokens
-}
-
-/// Whether a `${` stands in the text of a `sub` that begins no name and escapes nothing: it has no
-/// closing brace, or nothing before it.
-pub(crate) fn has_stray(text: &str) -> bool {
-    let mut rest = text;
-    while let Some(at) = rest.find('$') {
-        let here = &rest[at..];
-        if let Some(after) = here.strip_prefix("$${") {
-            rest = after;
-        } else if let Some(name) = token_name(here) {
-            rest = &here[name.len() + 3..];
-        } else if here.starts_with("${") {
-            return true;
-        } else {
-            rest = &here[1..];
-        }
-    }
-    false
+    (tokens, has_stray)
 }
 
 fn push_text<'a>(tokens: &mut Vec<Token<'a>>, text: &'a str) {
@@ -176,10 +165,10 @@ mod tests {
     #[test]
     fn a_stray_opening_begins_no_name_and_is_not_escaped() {
         for stray in ["${open", "${A} ${open", "$${A} ${", "${}", "$${ ${} }", "${body.open"] {
-            assert!(has_stray(stray), "{stray}");
+            assert!(scan(stray).1, "{stray}");
         }
         for right in ["", "$", "{", "${A}", "$${open", "$5 {x}", "${body.id}", "${a${b}", "$$$${A}"] {
-            assert!(!has_stray(right), "{right}");
+            assert!(!scan(right).1, "{right}");
         }
     }
 

@@ -2,7 +2,7 @@
 //!
 //! Checking and lowering both use it, each with its own [`NameResolver`], so they interpret a template alike.
 
-use crate::expression::{Form, Token, has_stray, tokens};
+use crate::expression::{Form, Token, scan};
 use crate::item::Item;
 use formwork_core_model::{
     Children, Expr, ExprLeaf, Json, Label, Part, Path, Ref, RefPath, RefTarget, Secret, Segment, SourceNode,
@@ -165,10 +165,11 @@ impl<'n, N: NameResolver> Walk<'n, N> {
     fn sub(&mut self, text: &str, node: Option<&SourceNode>) -> Expr {
         let mut parts: Vec<Part> = Vec::new();
         let mut unresolved = false;
-        if has_stray(text) {
+        let (tokens, has_stray) = scan(text);
+        if has_stray {
             self.names.on_stray_brace(&ExpressionSite { trail: &self.trail, node });
         }
-        for token in tokens(text) {
+        for token in tokens {
             let name = match token {
                 Token::Text(text) => {
                     parts.push(Part::Text(text.into()));
