@@ -46,71 +46,47 @@ pub(super) struct Comparison<'a> {
 
 impl Comparison<'_> {
     pub(super) fn differences(&self, source: &Observed, written: &Expr) -> Vec<Difference> {
-        let mut found = Vec::new();
         let or_empty = |value: Observed| if is_null(&value) { Observed::empty_object() } else { value };
-        self.compare(&or_empty(source.clone()), &or_empty(from_declared(written)), "", "", &mut found);
-        found
+        self.compare(&or_empty(source.clone()), &or_empty(from_declared(written)), "", "")
     }
 
-    /// Adds the differences between two values to `found`. `field` is `path` without its indices.
-    fn compare(
-        &self,
-        source: &Observed,
-        written: &Observed,
-        path: &str,
-        field: &str,
-        found: &mut Vec<Difference>,
-    ) {
+    /// The differences between two values. `field` is `path` without its indices.
+    fn compare(&self, source: &Observed, written: &Observed, path: &str, field: &str) -> Vec<Difference> {
         let source = without_once(source);
         let written = without_once(written);
         let kind = match (source, written) {
             (Observed::Plain(source), Observed::Plain(written)) if self.is_same(source, written, field) => {
-                return;
+                return Vec::new();
             }
             _ if is_null(source) => Kind::Added,
             _ if is_null(written) => Kind::Missing,
             // A secret's placeholder matches any value.
-            (Observed::Leaf(ObservedLeaf::Secret), _) | (_, Observed::Leaf(ObservedLeaf::Secret)) => return,
-            (Observed::Leaf(leaf), written) if is_same_leaf(leaf, written) => return,
+            (Observed::Leaf(ObservedLeaf::Secret), _) | (_, Observed::Leaf(ObservedLeaf::Secret)) => {
+                return Vec::new();
+            }
+            (Observed::Leaf(leaf), written) if is_same_leaf(leaf, written) => return Vec::new(),
             _ => {
                 if let (Some(source), Some(written)) = (source.members(), written.members()) {
-                    return self.members(
-                        source.into_iter().collect(),
-                        written.into_iter().collect(),
-                        path,
-                        field,
-                        found,
-                    );
+                    return self.members(Object::from_iter(source), Object::from_iter(written), path, field);
                 }
-                match (source.items(), written.items()) {
-                    (Some(source), Some(written)) if source.len() == written.len() => {
-                        for (index, (source, written)) in source.iter().zip(&written).enumerate() {
-                            self.compare(
-                                source,
-                                written,
-                                &Fields::within(path, &index.to_string()),
-                                field,
-                                found,
-                            );
-                        }
-                        return;
-                    }
-                    _ => Kind::Changed,
+                if let (Some(source), Some(written)) = (source.items(), written.items())
+                    && source.len() == written.len()
+                {
+                    let item = |index: usize| {
+                        let path = Fields::within(path, &index.to_string());
+                        self.compare(&source[index], &written[index], &path, field)
+                    };
+                    return (0..source.len()).flat_map(item).collect();
                 }
+                Kind::Changed
             }
         };
-        found.push(Difference { path: path.to_owned(), field: field.to_owned(), kind });
+        vec![Difference { path: path.to_owned(), field: field.to_owned(), kind }]
     }
 
     /// Compares two objects key by key, ignoring the keys that only one side can have.
-    fn members(
-        &self,
-        source: Object,
-        mut written: Object,
-        path: &str,
-        field: &str,
-        found: &mut Vec<Difference>,
-    ) {
+    fn members(&self, source: Object, mut written: Object, path: &str, field: &str) -> Vec<Difference> {
+        let mut found = Vec::new();
         let mut pairs: Vec<_> =
             source.into_iter().map(|(key, value)| (written.shift_remove(&key), Some(value), key)).collect();
         pairs.extend(written.into_iter().map(|(key, value)| (Some(value), None, key)));
@@ -126,16 +102,12 @@ impl Comparison<'_> {
                 self.is_read && self.hint(&inner).is_some_and(|hint| hint.write_only || hint.opaque);
             let is_expected_gap = is_output && written.is_none() || is_unread && source.is_none();
             if !is_expected_gap {
-                let inner_path = Fields::within(path, &key);
-                self.compare(
-                    &source.unwrap_or_default(),
-                    &written.unwrap_or_default(),
-                    &inner_path,
-                    &inner,
-                    found,
-                );
+                let source = source.unwrap_or_default();
+                let written = written.unwrap_or_default();
+                found.extend(self.compare(&source, &written, &Fields::within(path, &key), &inner));
             }
         }
+        found
     }
 
     fn hint(&self, field: &str) -> Option<&FieldHint> {
