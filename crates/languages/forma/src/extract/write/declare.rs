@@ -22,6 +22,13 @@ pub(super) struct Declaration {
     pub(super) code: Code,
 }
 
+impl Declaration {
+    /// A declaration without notes.
+    fn new(symbol: Symbol, kind: Kind, code: Code) -> Self {
+        Self { symbol, kind, notes: Vec::new(), code }
+    }
+}
+
 /// The kind of a declaration.
 pub(super) enum Kind {
     Policy,
@@ -120,17 +127,14 @@ impl StacksAndTargets {
     /// Collects the request's stacks and targets, and adds those that only its resources name.
     fn new(request: &ExtractRequest<'_>, resources: &[Resource<'_>]) -> Self {
         let is_managed = |stack: &&FoundStack| *stack.label != *UNMANAGED;
-        let mut stacks: BTreeMap<Arc<str>, Option<FoundStack>> = request
-            .stacks
-            .iter()
-            .filter(is_managed)
-            .map(|stack| (Arc::clone(&stack.label), Some(stack.clone())))
-            .collect();
-        let mut targets: BTreeMap<Arc<str>, Option<FoundTarget>> = request
-            .targets
-            .iter()
-            .map(|target| (target.label.as_str().into(), Some(target.clone())))
-            .collect();
+        let mut stacks = BTreeMap::new();
+        for stack in request.stacks.iter().filter(is_managed) {
+            stacks.insert(Arc::clone(&stack.label), Some(stack.clone()));
+        }
+        let mut targets = BTreeMap::<Arc<str>, _>::new();
+        for target in request.targets {
+            targets.insert(target.label.as_str().into(), Some(target.clone()));
+        }
         for resource in resources {
             let is_managed = resource.found.managed_stack().is_some();
             stacks.entry(Arc::clone(&resource.stack)).or_insert_with(|| {
@@ -217,12 +221,7 @@ impl DeclarationWriter<'_, '_> {
         let mut declared = Vec::new();
         for (label, policy) in policies {
             match super::policies::policy(&policy.config) {
-                Ok(code) => declared.push(Declaration {
-                    symbol: self.known.policies[label],
-                    kind: Kind::Policy,
-                    notes: Vec::new(),
-                    code,
-                }),
+                Ok(code) => declared.push(Declaration::new(self.known.policies[label], Kind::Policy, code)),
                 Err(error) => {
                     self.known.policies.remove(label);
                     reports.push(left_out_report(label, &error));
@@ -241,12 +240,7 @@ impl DeclarationWriter<'_, '_> {
                 None => Code::existing("StackResolvable", label),
             });
             reports.extend(loss_reports(label, &found));
-            declared.push(Declaration {
-                symbol: self.known.stacks[label],
-                kind: Kind::Stack,
-                notes: Vec::new(),
-                code,
-            });
+            declared.push(Declaration::new(self.known.stacks[label], Kind::Stack, code));
         }
         declared
     }

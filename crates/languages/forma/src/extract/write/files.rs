@@ -40,13 +40,10 @@ pub(super) fn laid_out(
     reports: &mut Vec<Report>,
 ) -> Vec<ExtractedFile> {
     let files = files(request.split, declarations);
-    let homes: HashMap<Symbol, usize> = files
-        .iter()
-        .enumerate()
-        .flat_map(|(position, file)| {
-            file.declarations.iter().map(move |declaration| (declaration.symbol, position))
-        })
-        .collect();
+    let mut homes = HashMap::new();
+    for (position, file) in files.iter().enumerate() {
+        homes.extend(file.declarations.iter().map(|declaration| (declaration.symbol, position)));
+    }
     let layout = Layout { request, symbols, files: &files, homes };
     let names: Vec<Names> = (0..files.len()).map(|position| layout.names(position)).collect();
     let mut laid_out = Vec::with_capacity(files.len() + 1);
@@ -220,10 +217,11 @@ impl Layout<'_, '_> {
             printer.out.push('\n');
         }
         printer.out.push('\n');
-        printer.out.push_str(if is_main { "forma " } else { DECLARED });
-        if !is_main {
-            printer.out.push_str(" = new Listing ");
-        }
+        printer.out.push_str(&if is_main {
+            "forma ".to_owned()
+        } else {
+            format!("{DECLARED} = new Listing ")
+        });
         // The file ends with a listing of all its declarations.
         let listed: Vec<_> = self.files[file]
             .declarations
@@ -292,13 +290,8 @@ fn imports(modules: &BTreeMap<String, String>, printer: &mut Printer<'_>) {
 /// An import clause, with an alias if the module's package has versions or `name` differs from its file name.
 fn import(written: &str, name: &str, is_versioned: bool) -> String {
     let file = written.rsplit('/').next().unwrap_or(written);
-    let mut text = String::from("import \"");
-    super::print::escape(written, &mut text);
-    text.push('"');
-    if is_versioned || file.strip_suffix(".pkl") != Some(name) {
-        text.push_str(" as ");
-        text.push_str(&quoted(name));
-    }
-    text.push('\n');
-    text
+    let mut uri = String::new();
+    super::print::escape(written, &mut uri);
+    let has_alias = is_versioned || file.strip_suffix(".pkl") != Some(name);
+    if has_alias { format!("import \"{uri}\" as {}\n", quoted(name)) } else { format!("import \"{uri}\"\n") }
 }

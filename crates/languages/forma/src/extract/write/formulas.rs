@@ -50,15 +50,7 @@ impl Writer<'_, '_, '_> {
         }
         let mut codes = self.terms(arguments)?.into_iter();
         Ok(match function {
-            Function::Text => Code::Interpolated(
-                codes
-                    .map(
-                        |code| {
-                            if let Code::Text(text) = code { Piece::Text(text) } else { Piece::Code(code) }
-                        },
-                    )
-                    .collect(),
-            ),
+            Function::Text => Code::Interpolated(codes.map(piece).collect()),
             Function::Array => listing(codes),
             Function::Object => {
                 let mut members = Vec::new();
@@ -74,6 +66,10 @@ impl Writer<'_, '_, '_> {
     fn terms(&mut self, terms: &[Term]) -> Result<Vec<Code>, Unwritable> {
         terms.iter().map(|term| self.term(term)).collect()
     }
+}
+
+fn piece(code: Code) -> Piece {
+    if let Code::Text(text) = code { Piece::Text(text) } else { Piece::Code(code) }
 }
 
 fn malformed() -> Unwritable {
@@ -97,10 +93,7 @@ fn literal(value: &Json) -> Code {
 }
 
 fn listing(items: impl Iterator<Item = Code>) -> Code {
-    Code::New(
-        ClassName::BuiltIn("Listing"),
-        items.map(|item| Member::from(MemberKind::Element(item))).collect(),
-    )
+    Code::New(ClassName::BuiltIn("Listing"), items.map(MemberKind::Element).map(Member::from).collect())
 }
 
 fn mapping(members: impl Iterator<Item = (Arc<str>, Code)>) -> Code {

@@ -94,16 +94,9 @@ impl<'a> Fragments<'a> {
         };
         classes.sort_by_cached_key(|class| std::cmp::Reverse((known(class), known_below(class))));
         let mut members = classes.iter().flat_map(|class| &class.shape.members);
-        match members.find(|member| matches!(segment, Segment::Key(key) if **key == *member.key)) {
-            Some(member) => Slot::Property(member),
-            None => Slot::Item(
-                shape
-                    .alternatives
-                    .iter()
-                    .find_map(|alternative| alternative.element.as_ref())
-                    .unwrap_or(&ANYTHING),
-            ),
-        }
+        let element = shape.alternatives.iter().find_map(|alternative| alternative.element.as_ref());
+        let member = members.find(|member| matches!(segment, Segment::Key(key) if **key == *member.key));
+        member.map_or(Slot::Item(element.unwrap_or(&ANYTHING)), Slot::Property)
     }
 
     /// Writes a value for a slot. `infers` is whether to prefer leaving an item's class to type inference.
@@ -193,13 +186,8 @@ fn member(
         Slot::Item(shape) => shape,
         Slot::Resource(_) => &ANYTHING,
     };
-    let code = values
-        .write(
-            &value,
-            shape,
-            ValueContext { infers: infers && shape.alternatives.len() == 1, ..ValueContext::default() },
-        )?
-        .code;
+    let infers = infers && shape.alternatives.len() == 1;
+    let code = values.write(&value, shape, ValueContext { infers, ..ValueContext::default() })?.code;
     Ok(match segment {
         Segment::Key(key) => MemberKind::Entry(key.clone(), code),
         Segment::Index(_) => MemberKind::Element(code),

@@ -51,29 +51,17 @@ impl ValueWriter<'_, '_> {
         // A mapping accepts any keys, so it is preferred to a class that does not fit exactly.
         ways.splice(fitting..fitting, alternatives(shape).iter().filter(is_open).map(ObjectForm::Untyped));
         let written = self.best_of(&ways, |values, way| match *way {
-            ObjectForm::Typed(class, infers) => values.of_class(&members, class, infers, at),
+            ObjectForm::Typed(class, infers) => {
+                let body = values.body(&members, class, at)?;
+                let name = if infers { ClassName::Inferred } else { values.class_name(class)? };
+                Ok(Code::New(name, body).into())
+            }
             ObjectForm::Untyped(open) => {
                 let infers = at.infers && is_only && matches!(open.kind, Kind::Mapping | Kind::Dynamic);
                 values.entries(&members, open, infers, at)
             }
         });
         written.unwrap_or_else(|| Err(Unwritable::new("its type does not accept an object with these keys")))
-    }
-
-    /// Writes an object as a `new` expression of `class`, which is left unnamed if it `infers`.
-    fn of_class(
-        &mut self,
-        members: &Members,
-        class: Class<'_>,
-        infers: bool,
-        at: ValueContext,
-    ) -> WriteResult {
-        let body = self.body(members, class, at)?;
-        if infers {
-            return Ok(Code::New(ClassName::Inferred, body).into());
-        }
-        let name = self.class_name(class)?;
-        Ok(Code::New(name, body).into())
     }
 
     /// The qualified name of a class, for positions where it cannot be inferred.

@@ -3,7 +3,7 @@
 
 use super::tree::{Code, Member, MemberKind};
 use super::values::{Unwritable, ValueContext, ValueWriter};
-use super::{FoundStack, from_declared};
+use super::{FoundStack, Loss, from_declared};
 use crate::extract::{Alternative, Kind};
 use formwork_core_model::{Expr, Json};
 use std::sync::Arc;
@@ -27,11 +27,7 @@ impl ValueWriter<'_, '_> {
                     Err(error) => {
                         let note = format!("A policy is left out: {}.", error.message);
                         body.push(Member::note(note));
-                        self.record_loss(
-                            &["Policies".to_owned()],
-                            super::Loss::PropertyLeftOut,
-                            error.message,
-                        );
+                        self.record_loss(&["Policies".to_owned()], Loss::PropertyLeftOut, error.message);
                     }
                 }
             }
@@ -48,22 +44,15 @@ impl ValueWriter<'_, '_> {
     /// An output as a member of `outputs { }`, or a note that it is left out.
     fn output(&mut self, name: &Arc<str>, value: &Expr) -> Vec<Member> {
         let dynamic = Alternative { kind: Kind::Dynamic, class: None, literal: None, element: None };
-        let written = self.entries(
-            &[(Arc::clone(name), from_declared(value))],
-            &dynamic,
-            true,
-            ValueContext::default(),
-        );
+        let members = [(Arc::clone(name), from_declared(value))];
+        let written = self.entries(&members, &dynamic, true, ValueContext::default());
         match written.map(|written| written.code) {
             Ok(Code::New(_, members)) => members.into_iter().map(unlike_terraform).collect(),
             Ok(_) => unreachable!("the entries of a `Dynamic` are written as an object"),
             Err(error) => {
                 let note = format!("The output `{name}` is left out: {}.", error.message);
-                self.record_loss(
-                    &["Outputs".to_owned(), name.to_string()],
-                    super::Loss::PropertyLeftOut,
-                    error.message,
-                );
+                let path = ["Outputs".to_owned(), name.to_string()];
+                self.record_loss(&path, Loss::PropertyLeftOut, error.message);
                 vec![Member::note(note)]
             }
         }
