@@ -1,7 +1,7 @@
 //! Declares the resources that a patch has added, at the end of `forma { }`.
 
 use super::Modules;
-use super::edits::{indented, one_line};
+use super::edits::insertion;
 use crate::Forma;
 use crate::extract::write::fragment::{Fragments, Slot};
 use formwork_absorb::{Change, Edit, Obstacle, difference};
@@ -14,10 +14,7 @@ impl Modules<'_> {
         for syntax in (0..).zip(&forma.source_map.files).filter_map(|(number, _)| self.syntax(number)) {
             let Some(body) = syntax.forma() else { continue };
             let code = declaration(&self.fragments(syntax), forma, change)?;
-            let list = syntax.list(body);
-            let code = if list.is_multiline(&syntax.text) { indented(&code, "") } else { one_line(&code) };
-            let end = list.items.len();
-            return Ok(Edit::Add(list, end, code));
+            return Ok(insertion(syntax, body, None, &code));
         }
         Err(Obstacle::Foreign)
     }

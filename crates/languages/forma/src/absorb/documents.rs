@@ -1,6 +1,6 @@
 //! Edits the literals inside `formae.json(…)`. The source map ends at the call, so its argument is followed by syntax alone.
 
-use super::edits::{indented, one_line, put};
+use super::edits::{insertion, one_line, put};
 use super::syntax::{BodyMember, Syntax};
 use formwork_absorb::{DocumentChange, Edit, Obstacle, Step, steps};
 use formwork_core_model::{Amendment, Json, Path, Segment, amend};
@@ -86,10 +86,8 @@ impl<'a> DocumentEditor<'a> {
             Segment::Key(key) => member(key, new, self.syntax.sites(body).any(|site| site.name().is_some())),
             Segment::Index(_) => element(new),
         };
-        let list = self.syntax.list(body);
-        let is_long = code.len() > MAX_LINE && list.is_multiline(&self.syntax.text);
-        let index = next.map_or(list.items.len(), |site| site.index);
-        Edit::Add(list, index, if is_long { indented(&code, "") } else { one_line(&code) })
+        let code = if code.len() > MAX_LINE { code } else { one_line(&code) };
+        insertion(self.syntax, body, next, &code)
     }
 }
 

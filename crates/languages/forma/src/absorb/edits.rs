@@ -134,12 +134,7 @@ impl<'a> Editor<'a> {
         next: Option<BodyMember<'_>>,
         new: &Json,
     ) -> Result<Edit, Obstacle> {
-        let list = part.of.syntax.list(part.of.body);
-        let code = self.written(part, new)?.member;
-        let code =
-            if list.is_multiline(&part.of.syntax.text) { indented(&code, "") } else { one_line(&code) };
-        let index = next.map_or(list.items.len(), |site| site.index);
-        Ok(Edit::Add(list, index, code))
+        Ok(insertion(part.of.syntax, part.of.body, next, &self.written(part, new)?.member))
     }
 
     /// The edit that amends an expression with the new members, as in `tags = (commonTags) { ["owner"] = "ops" }`.
@@ -221,6 +216,14 @@ fn entered<'a>(part: &ChildValue<'a, '_>, site: BodyMember<'a>) -> Option<Object
         !syntax.sites(body).filter_map(BodyMember::value).chain([value]).any(|item| syntax.names_class(item));
     let node = part.of.node.child(part.segment)?;
     Some(Object { path: part.path.clone(), node, slot: part.slot, syntax, body, infers })
+}
+
+/// An edit that adds a member before `next`, or at the end of a body. It takes several lines only if the others do.
+pub(super) fn insertion(syntax: &Syntax, body: &Body, next: Option<BodyMember<'_>>, code: &str) -> Edit {
+    let list = syntax.list(body);
+    let code = if list.is_multiline(&syntax.text) { indented(code, "") } else { one_line(code) };
+    let index = next.map_or(list.items.len(), |site| site.index);
+    Edit::Add(list, index, code)
 }
 
 /// An edit that replaces a value with an expression.

@@ -81,12 +81,8 @@ pub fn absorb_changes<'d>(
         imported: forma.source_map.files.iter().map(|_| OnceCell::new()).collect(),
     };
     let absorbed = formwork_absorb::absorb_changes(&modules, drifted, changes, guard);
-    drafts.set(
-        absorbed
-            .files
-            .iter()
-            .filter_map(|file| Some((request.file_uri(&file.name)?, file.after.as_str().into()))),
-    );
+    let files = absorbed.files.iter();
+    drafts.set(files.filter_map(|file| Some((request.file_uri(&file.name)?, file.after.as_str().into()))));
     Ok(absorbed)
 }
 
@@ -285,21 +281,15 @@ impl Source for Modules<'_> {
         let key = &change.property.filter(|_| !change.is_addition())?.name;
         let wanted = change.wanted(&Path::of([key])).filter(|wanted| !has_mask(wanted))?;
         let segment = Segment::Key(key.clone());
-        let typed = self.label(change.resource).and_then(|label| {
+        if let Some(label) = self.label(change.resource) {
             let fragments = self.fragments(label.syntax);
-            let slot = fragments.within(
-                Slot::Resource(&change.resource.type_name),
-                &change.resource.declared,
-                &segment,
-            );
-            if matches!(slot, Slot::Property(_)) {
-                fragments.write(slot, &segment, &wanted, true).ok()
-            } else {
-                None
+            let resource = change.resource;
+            let slot = fragments.within(Slot::Resource(&resource.type_name), &resource.declared, &segment);
+            if matches!(slot, Slot::Property(_))
+                && let Ok(typed) = fragments.write(slot, &segment, &wanted, true)
+            {
+                return Some(edits::indented(&typed.member, ""));
             }
-        });
-        if let Some(typed) = typed {
-            return Some(edits::indented(&typed.member, ""));
         }
         // The property's class is unknown, or cannot express the value, so write plain data.
         let nothing = Imported::new(Vec::new(), "", HashMap::new());

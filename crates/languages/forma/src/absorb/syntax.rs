@@ -105,10 +105,14 @@ impl Syntax {
 
     /// The body of the module's property `forma`.
     pub(super) fn forma(&self) -> Option<&Body> {
-        self.ast[self.module.members].iter().find_map(|member| match member {
-            ModuleMember::Property(id) if self.ast[*id].name.span.text(&self.text) == "forma" => {
-                self.body(value_of_property(&self.ast[*id])?)
-            }
+        let forma = self.top_level().filter(|property| property.name.span.text(&self.text) == "forma");
+        forma.filter_map(value_of_property).find_map(|value| self.body(value))
+    }
+
+    /// The properties of the module itself.
+    fn top_level(&self) -> impl Iterator<Item = &Property> {
+        self.ast[self.module.members].iter().filter_map(|member| match member {
+            ModuleMember::Property(id) => Some(&self.ast[*id]),
             _ => None,
         })
     }
@@ -299,11 +303,7 @@ impl Syntax {
         if let Some(site) = self.site(property.name.span.start) {
             return Some(site.removal());
         }
-        let properties = self.ast[self.module.members].iter().filter_map(|member| match member {
-            ModuleMember::Property(id) => Some(self.ast[*id].span),
-            _ => None,
-        });
-        let list = self.shared_list(0, properties);
+        let list = self.shared_list(0, self.top_level().map(|property| property.span));
         let index = list.items.binary_search_by_key(&bytes(property.span).start, |item| item.start).ok()?;
         Some(Edit::Remove(list, index))
     }
