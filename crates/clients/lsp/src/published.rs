@@ -27,12 +27,8 @@ impl Published {
     /// Replaces a forma's findings, and returns the files that this concerns.
     pub(crate) fn replace(&mut self, entry: PathBuf, findings: Vec<Finding>) -> BTreeSet<PathBuf> {
         let before = self.by_entry.remove(&entry).unwrap_or_default();
-        let files = before
-            .iter()
-            .chain(&findings)
-            .map(|finding| finding.path.clone())
-            .chain([entry.clone()])
-            .collect();
+        let mut files = BTreeSet::from([entry.clone()]);
+        files.extend(before.iter().chain(&findings).map(|finding| finding.path.clone()));
         self.by_entry.insert(entry, findings);
         files
     }

@@ -136,12 +136,11 @@ impl Check<'_> {
                 Unabsorbed::Gone => (None, format!("`{}` was deleted outside Formwork", resource.label)),
                 Unabsorbed::Changed(properties) => {
                     let Some(property) = properties.first() else { continue };
-                    let only =
-                        if let [only] = &property.amendments[..] { Some(only.path.clone()) } else { None };
-                    (
-                        Some(only.unwrap_or_else(|| Path::of([&property.name]))),
-                        change_message(resource, property),
-                    )
+                    let path = match &property.amendments[..] {
+                        [only] => only.path.clone(),
+                        _ => Path::of([&property.name]),
+                    };
+                    (Some(path), change_message(resource, property))
                 }
             };
             message.extend(obstacle.map(|reason| format!("\nthere is no quick fix: {reason}")));
@@ -204,14 +203,8 @@ impl Check<'_> {
             let alone = (singles <= MAX_SINGLE_FIXES)
                 .then(|| host.absorb(&evaluated.forma, std::slice::from_ref(change), &guard).ok())
                 .flatten();
-            DriftFixes {
-                fixes: alone
-                    .and_then(|absorbed| fix(&absorbed, title))
-                    .into_iter()
-                    .chain(of_all.clone())
-                    .collect(),
-                obstacle: None,
-            }
+            let alone = alone.and_then(|absorbed| fix(&absorbed, title));
+            DriftFixes { fixes: alone.into_iter().chain(of_all.clone()).collect(), obstacle: None }
         };
         Some(changes.iter().zip(&all.outcomes).map(remedy).collect())
     }

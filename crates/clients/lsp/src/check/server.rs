@@ -146,12 +146,10 @@ impl Check<'_> {
 
     /// The empty server's errors for a forma, apart from those about a missing plugin. `None` if it gives no answer.
     pub(super) fn errors_without_state(&self, forma: &Forma) -> Option<Vec<Diagnostic>> {
-        Some(match self.answer(forma, false).ok()? {
-            ServerValidation::Valid(..) => Vec::new(),
-            ServerValidation::Invalid(details) => {
-                details.iter().map(diagnostic).filter(|error| !is_about_plugin(error.code)).collect()
-            }
-        })
+        let ServerValidation::Invalid(details) = self.answer(forma, false).ok()? else {
+            return Some(Vec::new());
+        };
+        Some(details.iter().map(diagnostic).filter(|error| !is_about_plugin(error.code)).collect())
     }
 
     /// The finding for an error of the empty server. The real one may have the stack, the target or the plugin.

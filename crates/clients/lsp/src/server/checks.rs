@@ -12,7 +12,7 @@ use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
@@ -82,6 +82,11 @@ impl Checks {
     }
 }
 
+/// Whether a file is the user's own, and no copy of a schema.
+fn is_own(path: &Path) -> bool {
+    path.iter().all(|component| component != schemas::DIRECTORY)
+}
+
 impl Server {
     /// Starts a check if one is due and none is running. Once all is quiet, it answers the `formwork/checked` requests.
     pub(super) fn check_if_due(&mut self) -> io::Result<()> {
@@ -105,11 +110,8 @@ impl Server {
             return;
         }
         let digest = self.projects_digest();
-        let has_changed = self
-            .checks
-            .polled
-            .replace((Instant::now(), digest))
-            .is_some_and(|(_, previous)| previous != digest);
+        let previous = self.checks.polled.replace((Instant::now(), digest));
+        let has_changed = previous.is_some_and(|(_, previous)| previous != digest);
         if has_changed
             || self.settings.live_state && self.checks.ended.is_some_and(|at| at.elapsed() > LIVE_INTERVAL)
         {
@@ -120,10 +122,7 @@ impl Server {
     /// The projects of the open documents.
     fn roots(&self) -> BTreeSet<PathBuf> {
         let files = self.documents.latest_first().into_iter().filter_map(|document| document.path.as_deref());
-        files
-            .filter(|path| path.iter().all(|component| component != schemas::DIRECTORY))
-            .map(root_of)
-            .collect()
+        files.filter(|path| is_own(path)).map(root_of).collect()
     }
 
     /// A hash of the times and sizes of the open projects' definitions, schema copies and variable files.
@@ -166,8 +165,7 @@ impl Server {
         let mut entries = Vec::new();
         let mut roots = BTreeSet::new();
         for document in self.documents.latest_first() {
-            let is_own = |path: &&PathBuf| path.iter().all(|component| component != schemas::DIRECTORY);
-            let Some(path) = document.path.as_ref().filter(is_own) else { continue };
+            let Some(path) = document.path.as_ref().filter(|path| is_own(path)) else { continue };
             let root = root_of(path);
             // The candidates are the document, if it amends or extends a module, and once for each project its entries.
             let mut files = Vec::from_iter(document.module.base().map(|_| path.clone()));
