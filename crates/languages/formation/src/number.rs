@@ -29,6 +29,16 @@ fn shortened(text: &str) -> String {
     text.chars().take(39).chain(['…']).collect()
 }
 
+pub(crate) fn is_digits(text: &str) -> bool {
+    !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit())
+}
+
+/// A number without its exponent; `None` if it has a malformed one.
+pub(crate) fn mantissa(text: &str) -> Option<&str> {
+    let Some((mantissa, exponent)) = text.split_once(['e', 'E']) else { return Some(text) };
+    is_digits(exponent.strip_prefix(['+', '-']).unwrap_or(exponent)).then_some(mantissa)
+}
+
 /// An integer in decimal digits, with an optional sign.
 pub(crate) fn integer(text: &str) -> Result<Number, BadNumber> {
     let text = text.strip_prefix('+').unwrap_or(text);

@@ -2,7 +2,7 @@
 
 use super::{Reader, Stop, is_word};
 use crate::builder::{Built, NUL};
-use crate::number;
+use crate::number::{self, is_digits};
 use formwork_core_model::{Diagnostic, ErrorCode, Json};
 use std::borrow::Cow;
 
@@ -45,7 +45,7 @@ impl<'t> Reader<'t, '_, '_> {
         let word = self.word();
         let parsed = match shape(&word) {
             Some(Shape::Integer) => number::integer(&word),
-            Some(Shape::MinusZero | Shape::Float) => number::float(&word),
+            Some(Shape::Float) => number::float(&word),
             None => {
                 let message = format!("`{word}` is not a JSON number");
                 self.syntax(self.span(start), &message);
@@ -118,11 +118,8 @@ impl<'t> Reader<'t, '_, '_> {
                     self.at += width;
                 }
                 let span = self.span(start);
-                return self.push_syntax(
-                    span,
-                    "Invalid escape sequence in JSON",
-                    Some("write a backslash as `\\\\`".into()),
-                );
+                let hint = "write a backslash as `\\\\`".to_owned();
+                return self.push_syntax(span, "Invalid escape sequence in JSON", Some(hint));
             }
         };
         self.at += 1;
@@ -182,32 +179,15 @@ impl<'t> Reader<'t, '_, '_> {
 /// The form of a number.
 enum Shape {
     Integer,
-    /// `-0`: only a float keeps the sign.
-    MinusZero,
+    /// With a fraction or an exponent, or `-0`: only a float keeps the sign.
     Float,
 }
 
 /// The form of a number by the grammar of RFC 8259; `None` if it is none.
 fn shape(text: &str) -> Option<Shape> {
     let unsigned = text.strip_prefix('-').unwrap_or(text);
-    let (mantissa, exponent) = match unsigned.split_once(['e', 'E']) {
-        Some((mantissa, exponent)) => (mantissa, Some(exponent)),
-        None => (unsigned, None),
-    };
-    let (whole, fraction) = match mantissa.split_once('.') {
-        Some((whole, fraction)) => (whole, Some(fraction)),
-        None => (mantissa, None),
-    };
-    let digits = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
-    let whole_is_right = digits(whole) && (whole.len() == 1 || !whole.starts_with('0'));
-    let fraction_is_right = fraction.is_none_or(digits);
-    let exponent_is_right =
-        exponent.is_none_or(|exponent| digits(exponent.strip_prefix(['+', '-']).unwrap_or(exponent)));
-    if !(whole_is_right && fraction_is_right && exponent_is_right) {
-        return None;
-    }
-    if fraction.is_some() || exponent.is_some() {
-        return Some(Shape::Float);
-    }
-    Some(if text == "-0" { Shape::MinusZero } else { Shape::Integer })
+    let mantissa = number::mantissa(unsigned)?;
+    let (whole, fraction) = mantissa.split_once('.').unwrap_or((mantissa, "0"));
+    let is_right = is_digits(whole) && (whole.len() == 1 || !whole.starts_with('0')) && is_digits(fraction);
+    is_right.then_some(if whole == unsigned && text != "-0" { Shape::Integer } else { Shape::Float })
 }

@@ -1,6 +1,6 @@
 //! Resolves YAML scalars by the core schema (YAML 1.2.2 §10.3), in which `yes`, `no` and dates are strings.
 
-use crate::number::{self, BadNumber};
+use crate::number::{self, BadNumber, is_digits};
 use formwork_core_model::Json;
 use saphyr_parser::Tag;
 
@@ -66,13 +66,11 @@ pub(super) fn tag_text(tag: &Tag) -> String {
 /// Resolves a plain scalar by its spelling: as null, a Boolean, a number or else a string.
 fn by_text(text: &str) -> Scalar {
     match text {
-        "" | "~" | "null" | "Null" | "NULL" => return Scalar::Value(Json::Null),
-        "true" | "True" | "TRUE" => return Scalar::Value(Json::Bool(true)),
-        "false" | "False" | "FALSE" => return Scalar::Value(Json::Bool(false)),
-        _ => {}
+        "" | "~" | "null" | "Null" | "NULL" => Scalar::Value(Json::Null),
+        "true" | "True" | "TRUE" => Scalar::Value(Json::Bool(true)),
+        "false" | "False" | "FALSE" => Scalar::Value(Json::Bool(false)),
+        _ => by_number(text).unwrap_or_else(|| Scalar::Value(Json::from(text))),
     }
-    let Some(number) = by_number(text) else { return Scalar::Value(Json::from(text)) };
-    number
 }
 
 /// `None` if the text is not of the form of a number.
@@ -95,26 +93,16 @@ fn by_number(text: &str) -> Option<Scalar> {
     Some(number.map_or_else(Scalar::Number, |number| Scalar::Value(Json::Number(number))))
 }
 
-fn is_digits(text: &str) -> bool {
-    !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit())
-}
-
 fn is_radix(text: &str, radix: u32) -> bool {
     !text.is_empty() && text.chars().all(|digit| digit.is_digit(radix))
 }
 
 /// `( \. [0-9]+ | [0-9]+ ( \. [0-9]* )? ) ( [eE] [-+]? [0-9]+ )?`
 fn is_float(text: &str) -> bool {
-    let (mantissa, exponent) = match text.split_once(['e', 'E']) {
-        Some((mantissa, exponent)) => (mantissa, Some(exponent)),
-        None => (text, None),
-    };
-    let exponent_is_right =
-        exponent.is_none_or(|exponent| is_digits(exponent.strip_prefix(['+', '-']).unwrap_or(exponent)));
-    let mantissa_is_right = match mantissa.split_once('.') {
+    let Some(mantissa) = number::mantissa(text) else { return false };
+    match mantissa.split_once('.') {
         None => is_digits(mantissa),
         Some(("", fraction)) => is_digits(fraction),
         Some((whole, fraction)) => is_digits(whole) && (fraction.is_empty() || is_digits(fraction)),
-    };
-    exponent_is_right && mantissa_is_right
+    }
 }
