@@ -37,10 +37,7 @@ pub fn parse(name: &str, bytes: &[u8], limits: &Limits) -> Result<Document, Diag
     let mut report = Report::new(&source);
     let read = if looks_like_json(text) { json::read } else { yaml::read };
     let built = read(text, limits, &mut report);
-    if report.has_errors() {
-        return Err(report.finish());
-    }
-    let Some(built) = built else { return Err(report.finish()) };
+    let Some(built) = built.filter(|_| !report.has_errors()) else { return Err(report.finish()) };
     if let Some(excess) = excess_resource(&built.value, &built.node, limits.max_resources) {
         let message = format!("The template has more than {} resources", limits.max_resources);
         let path = Path::of(["resources"]);

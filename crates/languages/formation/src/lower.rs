@@ -194,14 +194,9 @@ impl<'a> Lowering<'a> {
 
     /// Resolves `import` with the parameter values. Returns `None` after reporting an invalid id.
     fn import(&mut self, section: Item<'_>, path: &Path) -> Option<NativeId> {
-        match import_id(&Walk::new(&mut self.names, path).value(section)) {
-            Ok(id) => Some(id),
-            Err(message) => {
-                let error = Diagnostic::error(ErrorCode::InvalidValue, path.clone(), message);
-                self.report.push(section.span(), error);
-                None
-            }
-        }
+        let error = |message| Diagnostic::error(ErrorCode::InvalidValue, path.clone(), message);
+        let id = import_id(&Walk::new(&mut self.names, path).value(section));
+        id.map_err(|message| self.report.push(section.span(), error(message))).ok()
     }
 
     /// Checks properties with the values of parameters in them.
@@ -221,10 +216,8 @@ impl<'a> Lowering<'a> {
             if let Form::RefAttr(text) = Form::from_value(item.value)
                 && let Some((label, attribute)) = text.split_once('.')
             {
-                return (
-                    name,
-                    Expr::Leaf(ExprLeaf::Ref(output_ref(label.into(), attribute, Visibility::Clear))),
-                );
+                let reference = output_ref(label.into(), attribute, Visibility::Clear);
+                return (name, Expr::Leaf(ExprLeaf::Ref(reference)));
             }
             let path = base.key(name.clone());
             (name, Walk::new(&mut self.names, &path).value(item))

@@ -140,13 +140,11 @@ fn resource(types: &[&str], rules: &[Json]) -> Json {
 /// The schema of an expression, whose value is known only when the template is deployed.
 fn expression() -> Json {
     let of = |key: &str, description: &str| {
-        let mut members = Map::new();
-        members.insert(key.to_owned(), json!({ "type": "string" }));
         json!({
             "description": description,
             "type": "object",
             "required": [key],
-            "properties": members,
+            "properties": { key: { "type": "string" } },
             "additionalProperties": false,
         })
     };
@@ -221,14 +219,12 @@ fn property(schema: &PropertySchema) -> Json {
 
 /// The schema of a property's literal values; `None` if it accepts any value.
 fn value(schema: &PropertySchema) -> Option<Json> {
-    let Some(kind) = schema.kind.name() else {
-        return (!schema.allowed.is_empty()).then(|| json!({ "enum": schema.allowed }));
-    };
-    Some(if schema.allowed.is_empty() {
-        json!({ "type": kind })
-    } else {
-        json!({ "type": kind, "enum": schema.allowed })
-    })
+    match (schema.kind.name(), &schema.allowed[..]) {
+        (None, []) => None,
+        (None, allowed) => Some(json!({ "enum": allowed })),
+        (Some(kind), []) => Some(json!({ "type": kind })),
+        (Some(kind), allowed) => Some(json!({ "type": kind, "enum": allowed })),
+    }
 }
 
 /// A property's documentation, followed by the types that it can refer to.

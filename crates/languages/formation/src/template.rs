@@ -97,7 +97,9 @@ impl Template {
         for (label, declaration) in &self.resources {
             let Some(rules) = catalog.get(&declaration.type_name) else { continue };
             let path = resources_path().key(label.as_str()).key("properties");
-            let Some(Json::Object(properties)) = path.get_mut(&mut masked) else { continue };
+            let Some(properties) = path.get_mut(&mut masked).filter(|value| value.is_object()) else {
+                continue;
+            };
             for (name, property) in &rules.schema().properties {
                 let is_hidden = property.hint.write_only && !rules.not_secret().contains(&Path::of([name]));
                 if let Some(value) = properties.get_mut(&**name)
@@ -107,17 +109,12 @@ impl Template {
                 }
             }
             // The type's rules may name further secrets, at any depth.
-            let mut declared = Json::Object(std::mem::take(properties));
-            let places = rules.sensitive(&Expr::Plain(declared.clone()));
+            let places = rules.sensitive(&Expr::Plain(properties.clone()));
             for place in places.iter().filter(|place| !is_plain_header_at(place)) {
-                if let Some(value) =
-                    place.get_mut(&mut declared).filter(|value| !is_reference_expression(value))
+                if let Some(value) = place.get_mut(properties).filter(|value| !is_reference_expression(value))
                 {
                     *value = mask();
                 }
-            }
-            if let (Some(properties), Json::Object(declared)) = (path.get_mut(&mut masked), declared) {
-                *properties = Json::Object(declared);
             }
         }
         masked

@@ -90,22 +90,16 @@ impl<'n, N: NameResolver> Walk<'n, N> {
     /// literal parts are copied once, by whoever holds them.
     fn changed(&mut self, item: Item<'_>) -> Option<Expr> {
         let spot = ExpressionSite { trail: &self.trail, node: item.node };
-        let leaf = match Form::from_value(item.value) {
+        let reference = match Form::from_value(item.value) {
             Form::Data => return self.data(item),
             Form::Plain => return None,
             Form::Literal(inner) => return Some(Expr::Plain(inner.clone())),
             Form::Param(name) => return Some(value_expr(self.names.parameter(name, &spot))),
             Form::Sub(text) => return Some(self.sub(text, item.node)),
-            Form::Ref(name) => match self.names.resource(name, &spot) {
-                Some(label) => ExprLeaf::Ref(Ref::native_id(label)),
-                None => ExprLeaf::KeepPrevious,
-            },
-            Form::RefAttr(text) => match self.names.attribute(text, &spot) {
-                Some(reference) => ExprLeaf::Ref(reference),
-                None => ExprLeaf::KeepPrevious,
-            },
+            Form::Ref(name) => self.names.resource(name, &spot).map(Ref::native_id),
+            Form::RefAttr(text) => self.names.attribute(text, &spot),
         };
-        Some(Expr::Leaf(leaf))
+        Some(Expr::Leaf(reference.map_or(ExprLeaf::KeepPrevious, ExprLeaf::Ref)))
     }
 
     /// Converts the members of an array or object; `None` if none of them has an expression.

@@ -67,13 +67,10 @@ impl Checker<'_> {
         } else {
             Pattern::new(&text).map_err(|why| format!("`pattern` is not a usable regular expression: {why}"))
         };
-        match pattern {
-            Ok(pattern) => Some(pattern),
-            Err(message) => {
-                self.error(declared.span(), ErrorCode::InvalidValue, path.key("pattern"), message);
-                None
-            }
-        }
+        let report = |message: String| {
+            self.error(declared.span(), ErrorCode::InvalidValue, path.key("pattern"), message)
+        };
+        pattern.map_err(report).ok()
     }
 
     /// Reads `min_length` or `max_length`.

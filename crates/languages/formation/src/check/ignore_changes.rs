@@ -39,12 +39,8 @@ impl Checker<'_> {
     /// Parses one entry, and checks its first step against the type's schema. Returns `None` after reporting an error.
     fn ignored_path(&mut self, entry: Item<'_>, path: Path, info: &TypeInfo) -> Option<PathPattern> {
         let Some(text) = entry.value.as_str() else {
-            self.error(
-                entry.span(),
-                ErrorCode::WrongType,
-                path,
-                "Each ignore_changes entry must be a string",
-            );
+            let message = "Each ignore_changes entry must be a string";
+            self.error(entry.span(), ErrorCode::WrongType, path, message);
             return None;
         };
         let schema = &info.schema;

@@ -88,10 +88,8 @@ impl Reader<'_, '_, '_> {
             match (self.has_content, is_empty) {
                 (true, true) => return Ok(()),
                 (true, false) => {
-                    return Err(self.unsupported(
-                        self.document_start,
-                        "A template is one YAML document; a second one begins here",
-                    ));
+                    let message = "A template is one YAML document; a second one begins here";
+                    return Err(self.unsupported(self.document_start, message));
                 }
                 (false, _) => self.has_content = !is_empty,
             }
@@ -184,31 +182,26 @@ impl Reader<'_, '_, '_> {
         span: Span,
     ) -> Json {
         let path = self.builder.path();
-        match scalar::resolve(text, style == ScalarStyle::Plain, tag) {
-            Scalar::Value(value) => value,
+        let error = |message: String| Diagnostic::error(ErrorCode::WrongType, path, message);
+        let quote = "quote it to keep it as a string";
+        let diagnostic = match scalar::resolve(text, style == ScalarStyle::Plain, tag) {
+            Scalar::Value(value) => return value,
             Scalar::UnknownTag => {
                 if let Some(tag) = tag {
                     self.unsupported_tag(tag, tagged);
                 }
-                Json::Null
+                return Json::Null;
             }
             Scalar::Mismatch { wanted } => {
-                let message = format!("`{text}` is not a valid {wanted}, which its tag requires");
-                self.report.push(span, Diagnostic::error(ErrorCode::WrongType, path, message));
-                Json::Null
+                error(format!("`{text}` is not a valid {wanted}, which its tag requires"))
             }
-            Scalar::Number(bad) => {
-                let diagnostic = Diagnostic::error(ErrorCode::WrongType, path, bad.message(text));
-                self.report.push(span, diagnostic.hint("quote it to keep it as a string"));
-                Json::Null
-            }
+            Scalar::Number(bad) => error(bad.message(text)).hint(quote),
             Scalar::NotFinite => {
-                let message = format!("`{text}` is not a number that JSON can represent");
-                let diagnostic = Diagnostic::error(ErrorCode::WrongType, path, message);
-                self.report.push(span, diagnostic.hint("quote it to keep it as a string"));
-                Json::Null
+                error(format!("`{text}` is not a number that JSON can represent")).hint(quote)
             }
-        }
+        };
+        self.report.push(span, diagnostic);
+        Json::Null
     }
 
     /// Inserts a copy of an anchor's value, and counts it against the limits.
