@@ -110,8 +110,7 @@ impl Walk<'_, '_, '_> {
             View::Other => {
                 let class = self.session.class_of(value)?;
                 let message = format!("A `{}` can't be sent: convert it to a number or a string", class.name);
-                self.report(at.span, ErrorCode::WrongType, message);
-                Lowered::null(at.span)
+                self.rejected(at.span, ErrorCode::WrongType, message)
             }
         })
     }
@@ -121,8 +120,13 @@ impl Walk<'_, '_, '_> {
         if let Some(number) = serde_json::Number::from_f64(number) {
             return Lowered::plain(Json::Number(number), at.span);
         }
-        self.report(at.span, ErrorCode::InvalidValue, format!("The number `{number}` can't be sent"));
-        Lowered::null(at.span)
+        self.rejected(at.span, ErrorCode::InvalidValue, format!("The number `{number}` can't be sent"))
+    }
+
+    /// Reports a value that cannot be sent, and returns the null that takes its place.
+    fn rejected(&mut self, span: Span, code: ErrorCode, message: impl Into<String>) -> Lowered {
+        self.report(span, code, message);
+        Lowered::null(span)
     }
 
     /// Lowers a string. A reference inside it is an error unless it was embedded.
@@ -130,8 +134,7 @@ impl Walk<'_, '_, '_> {
         if references::has_frame(text) {
             let message = "A reference is inside a string: use `formae.embed(…)`, for which the property \
                  must accept a `formae.Embedded`";
-            self.report(at.span, ErrorCode::MisplacedExpression, message);
-            return Lowered::null(at.span);
+            return self.rejected(at.span, ErrorCode::MisplacedExpression, message);
         }
         if self.report_leak(text, at.span) {
             return Lowered::null(at.span);
@@ -183,11 +186,8 @@ impl Walk<'_, '_, '_> {
             }
             ClassRole::Reference => {
                 let reference = self.reference(value, at.span);
-                let reference = self.recovered(reference, at.span)?.flatten();
-                Ok(reference.map_or_else(
-                    || Lowered::null(at.span),
-                    |reference| leaf(ExprLeaf::Ref(reference), at.span),
-                ))
+                let reference = self.recovered(reference, at.span)?.flatten().map(ExprLeaf::Ref);
+                Ok(reference.map_or_else(|| Lowered::null(at.span), |reference| leaf(reference, at.span)))
             }
             ClassRole::StackReference | ClassRole::TargetReference => {
                 let label = self.session.property(value, "label")?;
@@ -199,8 +199,7 @@ impl Walk<'_, '_, '_> {
                 let label = text_at(self.session, value, "label")?;
                 let message =
                     format!("The resource `{label}` is the value of a property: refer to it by `.res`");
-                self.report(at.span, ErrorCode::MisplacedExpression, message);
-                Ok(Lowered::null(at.span))
+                Ok(self.rejected(at.span, ErrorCode::MisplacedExpression, message))
             }
             ClassRole::Stack
             | ClassRole::Target
@@ -222,8 +221,7 @@ impl Walk<'_, '_, '_> {
             object.kind == ObjectKind::Listing || (elements > 0 && elements == object.members.len());
         if elements > 0 && !is_array {
             let message = "An object with both elements and properties can't be sent";
-            self.report(at.span, ErrorCode::WrongType, message);
-            return Ok(Lowered::null(at.span));
+            return Ok(self.rejected(at.span, ErrorCode::WrongType, message));
         }
         let mut members = Vec::with_capacity(object.members.len());
         for member in &object.members {
@@ -270,14 +268,10 @@ impl Walk<'_, '_, '_> {
     fn member(&mut self, member: &Member, at: ValueLocation) -> Result<Lowered, Stop> {
         let at = self.within(member.place, at);
         let value = self.session.value_of(member);
-        match self.recovered(value, at.span)? {
-            Some(value) => {
-                let mut lowered = self.keyed_value(value, Some(&member.key), at)?;
-                lowered.node.key = member.place.and_then(|code| self.sources.own_name(self.session, code));
-                Ok(lowered)
-            }
-            None => Ok(Lowered::null(at.span)),
-        }
+        let Some(value) = self.recovered(value, at.span)? else { return Ok(Lowered::null(at.span)) };
+        let mut lowered = self.keyed_value(value, Some(&member.key), at)?;
+        lowered.node.key = member.place.and_then(|code| self.sources.own_name(self.session, code));
+        Ok(lowered)
     }
 
     /// The location of a nested value that `code` defines, falling back to the enclosing value's.
@@ -412,7 +406,7 @@ impl Walk<'_, '_, '_> {
 
     /// Lowers a `formae.Value`: a string that may be secret or set only once.
     fn held(&mut self, value: Handle, at: ValueLocation) -> Result<Lowered, Stop> {
-        let mut property = |name| -> Result<Handle, Stop> { Ok(self.session.property(value, name)?) };
+        let mut property = |name| self.session.property(value, name);
         let [held, visibility, strategy, hashed] =
             [property("value")?, property("visibility")?, property("strategy")?, property("isHashed")?];
         // A hashed value stands for the stored one, so its text is ignored.
@@ -442,10 +436,7 @@ impl Walk<'_, '_, '_> {
                 self.check_embedded(&value, span);
                 Lowered::new(value, span)
             }
-            Err(message) => {
-                self.report(span, ErrorCode::InvalidExpression, message);
-                Lowered::null(span)
-            }
+            Err(message) => self.rejected(span, ErrorCode::InvalidExpression, message),
         })
     }
 }
