@@ -1,32 +1,21 @@
 //! Validates a forma as a whole, as far as possible without the stored state or the live objects.
 
 use super::{ResourceHead, Walk};
+use crate::Forma;
 use crate::library::RandomValues;
-use crate::{Forma, Named};
 use formwork_core_model::{
     Diagnostic, DiagnosticDetail, ErrorCode, Expr, ExprLeaf, Json, Part, Path, Ref, RefTarget, Segment,
     Suggest,
 };
 use formwork_forma_model::{Output, wire};
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 
 /// The labels of a forma's stacks, or of its targets.
 struct DeclaredLabels<'f> {
     what: &'static str,
     reference: &'static str,
-    declared: HashSet<&'f str>,
-}
-
-impl<'f> DeclaredLabels<'f> {
-    fn new(
-        what: &'static str,
-        reference: &'static str,
-        own: impl Iterator<Item = &'f str>,
-        existing: &'f [Named],
-    ) -> Self {
-        Self { what, reference, declared: own.chain(existing.iter().map(|named| &*named.label)).collect() }
-    }
+    declared: BTreeSet<&'f str>,
 }
 
 impl Walk<'_, '_, '_> {
@@ -65,7 +54,7 @@ impl Walk<'_, '_, '_> {
                 self.hints.missing.insert(Arc::clone(label));
                 let candidates =
                     self.stacks.keys().filter(|(of, _)| of == type_name).map(|(_, label)| &**label);
-                let hint = Suggest::default().hint(label, sorted(candidates));
+                let hint = Suggest::default().hint(label, candidates.collect::<BTreeSet<_>>());
                 let hint = hint.map_or_default(|hint| format!(" ({hint})"));
                 Err(format!(
                     "There is no resource `{label}` of type `{type_name}` in the forma{hint}: add it to \
@@ -153,9 +142,11 @@ impl Walk<'_, '_, '_> {
     /// Reports each resource whose stack or target the forma neither declares nor names as existing.
     fn check_stacks_and_targets(&mut self, forma: &Forma, suggest: &mut Suggest) {
         let stacks = forma.stacks.iter().map(|stack| &*stack.label);
-        let stacks = DeclaredLabels::new("stack", "StackResolvable", stacks, &forma.known_stacks);
+        let declared = stacks.chain(forma.known_stacks.iter().map(|named| &*named.label)).collect();
+        let stacks = DeclaredLabels { what: "stack", reference: "StackResolvable", declared };
         let targets = forma.targets.iter().map(|target| target.label.as_str());
-        let targets = DeclaredLabels::new("target", "TargetResolvable", targets, &forma.known_targets);
+        let declared = targets.chain(forma.known_targets.iter().map(|named| &*named.label)).collect();
+        let targets = DeclaredLabels { what: "target", reference: "TargetResolvable", declared };
         for resource in &forma.resources {
             if !stacks.declared.contains(&*resource.stack) {
                 self.report_undeclared(&stacks, &resource.stack, &resource.path.key("Stack"), suggest);
@@ -181,7 +172,7 @@ impl Walk<'_, '_, '_> {
             "The {what} `{used}` isn't in the forma: add it to `forma {{ }}`, as a `formae.{reference}` if it exists already"
         );
         let mut diagnostic = Diagnostic::error(ErrorCode::UnknownReference, path.clone(), message);
-        if let Some(near) = suggest.nearest(used, sorted(declared.iter().copied())) {
+        if let Some(near) = suggest.nearest(used, declared.iter().copied()) {
             let detail = DiagnosticDetail::MisspeltName { name: used.into(), meant: vec![near.into()] };
             diagnostic = diagnostic.hint(format!("did you mean `{near}`?")).detail(detail);
         }
@@ -222,10 +213,10 @@ impl Walk<'_, '_, '_> {
     fn check_references(&mut self, forma: &Forma, suggest: &mut Suggest) {
         let own: HashSet<&str> = forma.stacks.iter().map(|stack| &*stack.label).collect();
         let known: HashSet<&str> = forma.known_stacks.iter().map(|stack| &*stack.label).collect();
-        let mut labels: BTreeMap<(&str, &str), BTreeMap<&str, usize>> = BTreeMap::new();
-        for (index, resource) in forma.resources.iter().enumerate() {
+        let mut labels: BTreeMap<(&str, &str), BTreeSet<&str>> = BTreeMap::new();
+        for resource in &forma.resources {
             let key = (&*resource.stack, resource.type_name.as_str());
-            labels.entry(key).or_default().insert(resource.label.as_str(), index);
+            labels.entry(key).or_default().insert(resource.label.as_str());
         }
         let configs = forma.targets.iter().map(|target| (&target.config, target.path.key("Config")));
         let properties =
@@ -234,11 +225,10 @@ impl Walk<'_, '_, '_> {
             let path = resource.path.key("DependsOn").key(formwork_core_model::Lifecycle::address(on));
             (Expr::Leaf(ExprLeaf::Ref(Ref::to(on.clone()))), path)
         };
-        let dependencies = forma
-            .resources
-            .iter()
-            .flat_map(|resource| resource.lifecycle.depends_on.iter().map(|on| dependency(resource, on)));
-        let dependencies: Vec<_> = dependencies.collect();
+        let mut dependencies = Vec::new();
+        for resource in &forma.resources {
+            dependencies.extend(resource.lifecycle.depends_on.iter().map(|on| dependency(resource, on)));
+        }
         // Search the targets' configurations, the resources' properties and their `dependsOn`.
         for (value, base) in
             configs.chain(properties).chain(dependencies.iter().map(|(on, path)| (on, path.clone())))
@@ -253,10 +243,10 @@ impl Walk<'_, '_, '_> {
                 // existing.
                 let is_elsewhere = !own.contains(&*stack.name) || known.contains(&*stack.name);
                 let found = labels.get(&(&*stack.name, type_name.as_str()));
-                if is_elsewhere || found.is_some_and(|found| found.contains_key(label.as_str())) {
+                if is_elsewhere || found.is_some_and(|found| found.contains(label.as_str())) {
                     return;
                 }
-                let hint = found.and_then(|found| suggest.hint(label.as_str(), found.keys().copied()));
+                let hint = found.and_then(|found| suggest.hint(label.as_str(), found.iter().copied()));
                 let message = format!("There is no resource `{label}` of type `{type_name}` in the forma");
                 let diagnostic = Diagnostic::warning(ErrorCode::UnknownReference, path.clone(), message);
                 self.push_at(diagnostic.hint(hint.unwrap_or_else(|| "add it to `forma { }`".to_owned())));
@@ -282,10 +272,8 @@ impl Walk<'_, '_, '_> {
                         && resource.type_name == *type_name
                         && *resource.stack == *stack.name
                 });
-                needs
-                    .entry(target.label.as_str())
-                    .or_default()
-                    .extend(at.map(|resource| resource.target.as_str()));
+                let through = at.map(|resource| resource.target.as_str());
+                needs.entry(target.label.as_str()).or_default().extend(through);
             });
         }
         for target in &forma.targets {
@@ -338,13 +326,6 @@ fn each_reference(value: &Expr, base: &Path, visit: &mut dyn FnMut(&Path, &Ref))
             _ => leaf.references().into_iter().for_each(|reference| visit(path, reference)),
         }
     });
-}
-
-fn sorted<'a>(names: impl Iterator<Item = &'a str>) -> Vec<&'a str> {
-    let mut names: Vec<&str> = names.collect();
-    names.sort_unstable();
-    names.dedup();
-    names
 }
 
 /// Collects the paths of the random values that are not marked `setOnce`.

@@ -334,15 +334,12 @@ impl Walk<'_, '_, '_> {
             names.push(("An alias", stack.alias.as_deref(), &stack.path, "Alias"));
             names.push(("A description", stack.description.as_deref(), &stack.path, "Description"));
         }
-        names.extend(
-            forma
-                .targets
-                .iter()
-                .map(|target| ("A label", Some(target.label.as_str()), &target.path, "Label")),
-        );
-        names.extend(
-            forma.policies.iter().map(|policy| ("A label", Some(&*policy.label), &policy.path, "Label")),
-        );
+        for target in &forma.targets {
+            names.push(("A label", Some(target.label.as_str()), &target.path, "Label"));
+        }
+        for policy in &forma.policies {
+            names.push(("A label", Some(&policy.label), &policy.path, "Label"));
+        }
         for resource in &forma.resources {
             names.push(("A label", Some(resource.label.as_str()), &resource.path, "Label"));
             let alias = resource.alias.as_ref().map(formwork_core_model::Label::as_str);

@@ -101,10 +101,7 @@ impl Walk<'_, '_, '_> {
             };
             let message = format!("Formwork does not read the top-level member `{name}`");
             let warning = Diagnostic::warning(ErrorCode::UnknownKey, Path::root(), message);
-            let warning = match span {
-                Some(span) => warning.at(self.place(span)),
-                None => warning,
-            };
+            let warning = warning.at(span.and_then(|span| self.place(span)));
             self.push(Diagnostic { detail: super::hints::unread_detail(name), ..warning.hint(hint) });
         }
         Ok(())

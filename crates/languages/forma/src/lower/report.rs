@@ -39,10 +39,8 @@ impl Walk<'_, '_, '_> {
             return Ok(());
         }
         let error = &self.explained(error);
-        let (happened, is_own) = match self.sources.place_of(self.session, error) {
-            Some((place, is_own)) => (Some(place), is_own),
-            None => (None, false),
-        };
+        let (happened, is_own) = self.sources.place_of(self.session, error).unzip();
+        let is_own = is_own == Some(true);
         // A wrongly typed or missing value is reported where it is set, or should be. An error thrown inside
         // `@formae` is reported at the forma's code too, since the package's own lines would not help.
         let words = match error.code {

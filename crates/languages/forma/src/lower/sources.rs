@@ -43,8 +43,7 @@ impl Sources {
     /// The span of a member's name, if it has one in a file of the forma's author.
     pub(super) fn own_name(&mut self, session: &mut DetailedSession<'_, '_>, code: CodeSpan) -> Option<Span> {
         let (start, end) = code.name?;
-        let file = self.number(session, code.source)?;
-        Some(Span { file, start, end })
+        self.own(session, CodeSpan { start, end, ..code })
     }
 
     /// The number of a module's file in the source map, which adds it on first use; `None` for a foreign one.
@@ -53,21 +52,14 @@ impl Sources {
             return *known;
         }
         let (uri, text) = session.source(source);
-        let number = self.add(&uri, text);
+        let number =
+            if is_foreign(&uri) { None } else { self.add_file(SourceFile::new(self.shown(&uri), text)) };
         self.known.insert(source, number);
         number
     }
 
-    /// Adds a file and returns its number. Foreign files, and files beyond the source map's limit, get none,
-    /// so their values have no source locations.
-    fn add(&mut self, uri: &str, text: Arc<str>) -> Option<u16> {
-        if is_foreign(uri) {
-            return None;
-        }
-        self.add_file(SourceFile::new(self.shown(uri), text))
-    }
-
-    /// Adds any file, and returns its number.
+    /// Adds any file, and returns its number. Files beyond the source map's limit get none, so their values have no
+    /// source locations.
     pub(super) fn add_file(&mut self, file: SourceFile) -> Option<u16> {
         let number = u16::try_from(self.files.len()).ok().filter(|number| *number < u16::MAX)?;
         self.files.push(file);

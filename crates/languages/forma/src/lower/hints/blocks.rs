@@ -123,9 +123,7 @@ impl Walk<'_, '_, '_> {
         if !RESERVED.contains(&name) || self.session.declared_types(&format!("{name}_")).is_empty() {
             return None;
         }
-        Some(hinted(
-            error,
-            &format!("`{name}` is Formwork's own: for the provider's property, write `{name}_`"),
-        ))
+        let hint = format!("`{name}` is Formwork's own: for the provider's property, write `{name}_`");
+        Some(hinted(error, &hint))
     }
 }

@@ -29,9 +29,7 @@ impl Walk<'_, '_, '_> {
         if !self.session.has_property(value, "secretInputs") {
             return;
         }
-        let names =
-            self.session.probe_property(value, "_secretNames").and_then(|handle| self.session.view(handle));
-        let Ok(View::Object(names)) = names else { return };
+        let Some(View::Object(names)) = self.probed(value, "_secretNames") else { return };
         for member in &names.members {
             if let Ok(View::String(name)) =
                 self.session.value_of(member).and_then(|handle| self.session.view(handle))

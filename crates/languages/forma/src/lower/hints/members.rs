@@ -47,10 +47,8 @@ impl Walk<'_, '_, '_> {
         // The error covers only the name if a body sets the member. A read includes its receiver.
         let is_assigned = code.trim_matches('`') == name;
         if code.strip_prefix("module.") == Some(name) && self.is_local_of_module(name, place) {
-            return Some(hinted(
-                error,
-                &format!("`module.` cannot read a `local`: rename `{name}`, and use that name"),
-            ));
+            let hint = format!("`module.` cannot read a `local`: rename `{name}`, and use that name");
+            return Some(hinted(error, &hint));
         }
         if class == "formae#SecretMapAccessor" && !is_assigned {
             return Some(hinted(error, &format!("for the secret with this key, write `.at(\"{name}\")`")));
@@ -261,13 +259,10 @@ impl Walk<'_, '_, '_> {
     /// The code, after `.res.`, of the value that a wrong name most likely means.
     fn meant_reference(&mut self, name: &str, reference: Handle, offered: &[Arc<str>]) -> Option<String> {
         let near = Suggest::default().nearest(name, offered.iter().map(|other| &**other));
-        let holder = self
-            .session
-            .probe_property(reference, "valueProperty")
-            .and_then(|handle| self.session.view(handle));
+        let holder = self.probed(reference, "valueProperty");
         let sounds_secret = SECRET_NAMES.contains(&name)
             || name.starts_with("value")
-            || matches!(holder, Ok(View::String(holder)) if holder.eq_ignore_ascii_case(name));
+            || matches!(holder, Some(View::String(holder)) if holder.eq_ignore_ascii_case(name));
         let is_secret =
             contains(offered, "secretValue") && near.map_or(sounds_secret, |other| other == "secretValue");
         if is_secret {

@@ -38,7 +38,7 @@ use super::sources::is_foreign;
 use super::{Stop, Walk};
 use crate::Forma;
 use formwork_core_model::{SourceFile, SourceRange, Span};
-use pkl_core::{Detail, DetailedError, ErrorCode, Handle, SourceId, SourcePlace};
+use pkl_core::{Detail, DetailedError, ErrorCode, Handle, SourceId, SourcePlace, View};
 use scopes::Module;
 use std::collections::{HashMap, HashSet};
 use std::rc::Rc;
@@ -129,6 +129,11 @@ impl Walk<'_, '_, '_> {
     fn filled_module(&mut self) -> Result<Handle, Stop> {
         let scope = self.session.find_property(self.contents, "scope")?;
         Ok(scope.unwrap_or_else(|| self.session.module()))
+    }
+
+    /// The value of a property, if it can be evaluated within the limits of a probe.
+    fn probed(&mut self, object: Handle, name: &str) -> Option<View> {
+        self.session.probe_property(object, name).and_then(|value| self.session.view(value)).ok()
     }
 
     /// The role of a value, if its class is one of `@formae`'s or extends one.

@@ -25,6 +25,13 @@ pub(super) struct Binding {
     pub(super) kind: Kind,
 }
 
+impl Binding {
+    /// A declaration that is located at its start.
+    fn new(span: Span, kind: Kind) -> Self {
+        Self { span, at: span.start, kind }
+    }
+}
+
 /// The kinds of declarations.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Kind {
@@ -156,12 +163,7 @@ impl Module {
                         .iter()
                         .filter_map(|parameter| parameter.name)
                         .find(|variable| self.name(*variable) == name);
-                    let kind = Kind::Variable(kind);
-                    found.extend(named.map(|variable| Binding {
-                        span: variable.span,
-                        at: variable.span.start,
-                        kind,
-                    }));
+                    found.extend(named.map(|variable| Binding::new(variable.span, Kind::Variable(kind))));
                 }
                 Scope::Object(properties, holder) => {
                     for property in properties.into_iter().filter(|property| self.name(property.name) == name)
@@ -184,11 +186,7 @@ impl Module {
         }
         let import =
             self.ast[self.root.imports].iter().find(|import| self.name_of_import(import) == Some(name));
-        found.extend(import.map(|import| Binding {
-            span: import.span,
-            at: import.span.start,
-            kind: Kind::Import,
-        }));
+        found.extend(import.map(|import| Binding::new(import.span, Kind::Import)));
         found
     }
 

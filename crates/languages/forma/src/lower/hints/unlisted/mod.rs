@@ -52,6 +52,7 @@ impl UnlistedDeclaration {
 }
 
 /// The state of one search for unlisted declarations.
+#[derive(Default)]
 struct Search {
     listed: HashSet<Identity>,
     /// The author's modules that define the forma's members.
@@ -90,14 +91,7 @@ impl Walk<'_, '_, '_> {
         sources.retain(|source| !is_foreign(&self.session.source(*source).0));
         let listed =
             self.hints.listed.iter().filter_map(|(value, _)| self.session.identity(*value)).collect();
-        let mut search = Search {
-            listed,
-            sources,
-            mentions: HashMap::new(),
-            exhausted: 0,
-            members: 0,
-            holds_listed: false,
-        };
+        let mut search = Search { listed, sources, ..Search::default() };
         // Collect the other objects before the probes below create more.
         let nested = self.nested(&search);
         let checked = definitions.iter().map(|definition| definition.code).collect();
@@ -231,12 +225,8 @@ impl Walk<'_, '_, '_> {
                 let (role, depth) = self.held_declaration(value, 1, search)?;
                 let spread = self.spread(value);
                 let spread = if depth == 1 && !search.holds_listed { spread } else { None };
-                Some(UnlistedDeclaration {
-                    code,
-                    value,
-                    role,
-                    held: Some(spread.map_or(Held::Otherwise, Held::Spread)),
-                })
+                let held = Some(spread.map_or(Held::Otherwise, Held::Spread));
+                Some(UnlistedDeclaration { code, value, role, held })
             }
         }
     }

@@ -160,8 +160,8 @@ impl Walk<'_, '_, '_> {
     /// declaration has failed, because that error does not say where to list it.
     fn idle_reads(&mut self, value: Handle) -> Vec<Arc<str>> {
         let mut names = self.passive_reads(value);
-        let label = self.session.probe_property(value, "label").and_then(|label| self.session.view(label));
-        if matches!(label, Ok(View::String(label)) if self.hints.missing.contains(&label)) {
+        if matches!(self.probed(value, "label"), Some(View::String(label)) if self.hints.missing.contains(&label))
+        {
             names.push(Arc::from("res"));
         }
         names
