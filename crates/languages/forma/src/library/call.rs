@@ -45,10 +45,8 @@ impl Call {
         wanted: &'static str,
     ) -> Result<usize, CallError> {
         let text = self.text(name)?;
-        match text.parse() {
-            Ok(number) if range.contains(&number) => Ok(number),
-            _ => Err(CallError::Argument { name, wanted, given: text.to_owned() }),
-        }
+        let number = text.parse::<usize>().ok().filter(|number| range.contains(number));
+        number.ok_or_else(|| CallError::argument(name, wanted, text))
     }
 
     /// A boolean argument; false if it is absent.
@@ -56,9 +54,7 @@ impl Call {
         match self.find(name) {
             Some("true") => Ok(true),
             Some("false") | None => Ok(false),
-            Some(other) => {
-                Err(CallError::Argument { name, wanted: "`true` or `false`", given: other.to_owned() })
-            }
+            Some(other) => Err(CallError::argument(name, "`true` or `false`", other)),
         }
     }
 }

@@ -26,13 +26,7 @@ pub(super) fn key_pair(call: &Call) -> Result<Value, CallError> {
             (pem(private.to_pkcs8_pem(LineEnding::LF))?, failed(public.to_public_key_pem(LineEnding::LF))?)
         }
         "sec1" => elliptic_key(call.find("params").unwrap_or("256"))?,
-        other => {
-            return Err(CallError::Argument {
-                name: "encoding",
-                wanted: "`pkcs1`, `pkcs8` or `sec1`",
-                given: other.to_owned(),
-            });
-        }
+        other => return Err(CallError::argument("encoding", "`pkcs1`, `pkcs8` or `sec1`", other)),
     };
     Ok(json!({ "private": private, "public": public }))
 }
@@ -71,13 +65,7 @@ fn elliptic_key(curve: &str) -> Result<(String, String), CallError> {
         "256" => elliptic!(p256::NistP256),
         "384" => elliptic!(p384::NistP384),
         "521" => elliptic!(p521::NistP521),
-        other => {
-            return Err(CallError::Argument {
-                name: "params",
-                wanted: "`256`, `384` or `521`",
-                given: other.to_owned(),
-            });
-        }
+        other => return Err(CallError::argument("params", "`256`, `384` or `521`", other)),
     })
 }
 

@@ -34,6 +34,12 @@ enum CallError {
     Failed(String),
 }
 
+impl CallError {
+    fn argument(name: &'static str, wanted: &'static str, given: &str) -> Self {
+        Self::Argument { name, wanted, given: given.to_owned() }
+    }
+}
+
 /// Lets programs call the functions. Results are not cached, so each read makes a new call.
 pub fn add_to(builder: EvaluatorBuilder) -> EvaluatorBuilder {
     builder.volatile_resource_reader(LibraryReader::default())
