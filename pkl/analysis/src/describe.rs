@@ -5,7 +5,7 @@ use crate::resolve::{Declaration, DeclarationKind, Resolver, Type};
 use crate::tree::Node;
 use crate::{Module, Sources};
 use pkl_parser::Span;
-use pkl_parser::ast::{ModifierKind, PropertyValue, TypeKind};
+use pkl_parser::ast::{ModifierKind, PropertyValue, TypeId, TypeKind};
 use std::rc::Rc;
 
 /// The most characters of a default value that are shown.
@@ -82,10 +82,7 @@ fn declaration_at(resolver: &Resolver<'_>, module: &Rc<Module>, offset: u32) -> 
     let ast = module.ast();
     // Addresses and the aliases of imports are not nodes of the tree, so `name_at` does not find them.
     if let Some((address, span)) = module.addresses().find(|(_, span)| span.contains(offset)) {
-        return Some((
-            span,
-            Declaration::new(&resolver.import(module, address)?, DeclarationKind::Node(Node::Module)),
-        ));
+        return Some((span, Declaration::from_node(&resolver.import(module, address)?, Node::Module)));
     }
     let mut aliases = ast[module.root().imports]
         .iter()
@@ -102,7 +99,7 @@ fn declaration_at(resolver: &Resolver<'_>, module: &Rc<Module>, offset: u32) -> 
             resolver.type_named(module, &ast[name][..=at])?
         }
         (Node::Expr(id), _) => resolver.referent(module, id)?,
-        _ => Declaration::new(module, DeclarationKind::Node(node)),
+        _ => Declaration::from_node(module, node),
     };
     Some((span, declaration))
 }
@@ -119,11 +116,8 @@ impl Resolver<'_> {
         // Bodies and amending modules only set a property. Its type is declared further up the chain.
         let declared = &chain[..=chain.iter().rposition(Declaration::is_typed).unwrap_or(chain.len() - 1)];
         let is_in_class = |declaration: &&Declaration| {
-            declaration.is_typed()
-                || matches!(
-                    declaration.node().and_then(|node| declaration.module.parent(node)),
-                    Some(Node::Class(_))
-                )
+            let holder = declaration.node().and_then(|node| declaration.module.parent(node));
+            declaration.is_typed() || matches!(holder, Some(Node::Class(_)))
         };
         let typed = chain.iter().find(|declaration| declaration.is_typed());
         // A default comes from a class or a typed declaration, never from a body that sets the property.
@@ -180,10 +174,8 @@ impl Resolver<'_> {
         let ast = declaration.module.ast();
         let comment = match declaration.kind {
             DeclarationKind::Import(at) => {
-                return self.documentation(&Declaration::new(
-                    &self.imported(module, at)?,
-                    DeclarationKind::Node(Node::Module),
-                ));
+                return self
+                    .documentation(&Declaration::from_node(&self.imported(module, at)?, Node::Module));
             }
             DeclarationKind::Node(Node::Module) => module.root().decl?.doc,
             DeclarationKind::Node(Node::Class(id)) => ast[id].doc,
@@ -201,12 +193,9 @@ impl Resolver<'_> {
         let ast = declaration.module.ast();
         let name = module.source(declaration.span());
         let source = |span: Span| on_one_line(module.source(span));
-        let with_type = |written: Option<_>| {
-            let inferred = || format_type(&self.value_of(declaration), 3);
-            format!(
-                "{name}: {}",
-                written.map_or_else(inferred, |id: pkl_parser::ast::TypeId| source(ast[id].span))
-            )
+        let with_type = |written: Option<TypeId>| match written {
+            Some(id) => format!("{name}: {}", source(ast[id].span)),
+            None => format!("{name}: {}", format_type(&self.value_of(declaration), 3)),
         };
         match declaration.kind {
             DeclarationKind::Import(at) => source(ast[module.root().imports][at].span),
@@ -266,13 +255,8 @@ fn format_type(of: &Type, depth: u8) -> String {
     let Some(depth) = depth.checked_sub(1) else { return "…".to_owned() };
     let all = |types: &[Type], separator| {
         let rest = (types.len() > MAX_LISTED).then(|| "…".to_owned());
-        types
-            .iter()
-            .take(MAX_LISTED)
-            .map(|element| format_type(element, depth))
-            .chain(rest)
-            .collect::<Vec<_>>()
-            .join(separator)
+        let listed = types.iter().take(MAX_LISTED).map(|element| format_type(element, depth));
+        listed.chain(rest).collect::<Vec<_>>().join(separator)
     };
     match of {
         Type::Unknown => "unknown".to_owned(),
@@ -320,22 +304,14 @@ fn annotations_of(declaration: &Declaration) -> Vec<Annotation> {
     let module = &declaration.module;
     let ast = declaration.module.ast();
     let property = |node: Node| {
-        let value = default_of(&Declaration::new(module, DeclarationKind::Node(node)))?;
+        let value = default_of(&Declaration::from_node(module, node))?;
         Some((module.word(module.name(node)?.span).to_owned(), value))
     };
-    let annotation = |annotation: &pkl_parser::ast::Annotation| Annotation {
-        name: module.source(ast[annotation.ty].span).rsplit('.').next().unwrap_or_default().to_owned(),
-        properties: annotation
-            .body
-            .into_iter()
-            .flat_map(|body| module.members(Node::Body(body)))
-            .filter_map(property)
-            .collect(),
+    let annotation = |annotation: &pkl_parser::ast::Annotation| {
+        let class = module.source(ast[annotation.ty].span).rsplit('.').next().unwrap_or_default();
+        let members = annotation.body.map_or_default(|body| module.members(Node::Body(body)));
+        Annotation { name: class.to_owned(), properties: members.into_iter().filter_map(property).collect() }
     };
-    declaration
-        .node()
-        .into_iter()
-        .flat_map(|node| node.annotations(ast, module.root()))
-        .map(annotation)
-        .collect()
+    let Some(node) = declaration.node() else { return Vec::new() };
+    node.annotations(ast, module.root()).iter().map(annotation).collect()
 }

@@ -62,25 +62,19 @@ fn symbols_below(module: &Module, node: Node, depth: usize) -> Vec<Symbol> {
 /// The outline entry for a node, without its children. Returns `None` for a node that the outline does not show.
 fn symbol(module: &Module, node: Node) -> Option<Symbol> {
     let ast = module.ast();
-    let first_string = |member: Node| match member {
-        Node::Property(id) => match ast[id].value {
-            PropertyValue::Expr(value) if matches!(ast[value].kind, ExprKind::String(_)) => {
-                Some(ast[value].span)
-            }
-            _ => None,
-        },
-        _ => None,
+    let first_string = |member: Node| {
+        let Node::Property(id) = member else { return None };
+        let PropertyValue::Expr(value) = ast[id].value else { return None };
+        matches!(ast[value].kind, ExprKind::String(_)).then_some(ast[value].span)
     };
     let (kind, span, name_span, detail) = match node {
         Node::Class(id) => (SymbolKind::Type, ast[id].span, ast[id].name.span, None),
         Node::Alias(id) => (SymbolKind::Type, ast[id].span, ast[id].name.span, None),
         Node::Method(id) => (SymbolKind::Method, ast[id].span, ast[id].name.span, None),
-        Node::Property(id) => (
-            SymbolKind::Property,
-            ast[id].span,
-            ast[id].name.span,
-            ast[id].ty.map(|written| ast[written].span),
-        ),
+        Node::Property(id) => {
+            let written = ast[id].ty.map(|written| ast[written].span);
+            (SymbolKind::Property, ast[id].span, ast[id].name.span, written)
+        }
         Node::Member(body, at) => {
             let member = ast[ast[body].members][at];
             match member.kind {

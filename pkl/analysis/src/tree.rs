@@ -88,11 +88,8 @@ impl Node {
     pub(crate) fn children(self, ast: &Ast, root: &Module) -> Vec<Self> {
         // First the children that several kinds of node have, then those that are particular to this kind.
         let mut all = self.members(ast, root);
-        all.extend(
-            self.annotations(ast, root)
-                .iter()
-                .map(|annotation| Self::Annotation(annotation.ty, annotation.body)),
-        );
+        let annotations = self.annotations(ast, root).iter();
+        all.extend(annotations.map(|annotation| Self::Annotation(annotation.ty, annotation.body)));
         all.extend(self.parameters(ast).iter().filter_map(|parameter| parameter.ty).map(Self::Type));
         match self {
             Self::Module | Self::Body(_) => {}
@@ -107,9 +104,8 @@ impl Node {
                 }
             }
             Self::Method(id) => {
-                all.extend(
-                    ast[id].return_type.map(Self::Type).into_iter().chain(ast[id].body.map(Self::Expr)),
-                );
+                all.extend(ast[id].return_type.map(Self::Type));
+                all.extend(ast[id].body.map(Self::Expr));
             }
             Self::Annotation(ty, body) => {
                 all.extend([Self::Type(ty)].into_iter().chain(body.map(Self::Body)));

@@ -52,11 +52,8 @@ pub(super) fn at(module: &Rc<Module>, offset: u32) -> Option<Cursor> {
                 }
                 let closing = opening + 1 + usize::from(kind(opening + 1) == Some(TokenKind::StringText));
                 return Some(if kind(closing) == Some(TokenKind::StringEnd) {
-                    Cursor::String {
-                        module: Rc::clone(module),
-                        start,
-                        content: Span::new(end, tokens[closing].span.start),
-                    }
+                    let content = Span::new(end, tokens[closing].span.start);
+                    Cursor::String { module: Rc::clone(module), start, content }
                 } else {
                     // The string is still open: close it so that the module parses.
                     let module = parse_with_replacement(module, Span::empty(offset), "\"");

@@ -173,12 +173,10 @@ impl CompletionContext<'_> {
                 continue;
             }
             let (name, import) = self.import(address);
+            let signature = format!("import \"{address}\"");
             items.push(Item {
                 text: format!("{name}."),
-                description: Description {
-                    signature: format!("import \"{address}\""),
-                    ..Description::default()
-                },
+                description: Description { signature, ..Description::default() },
                 import: Some(import),
                 unread: Some(address.clone()),
                 is_found: position != usize::MAX,

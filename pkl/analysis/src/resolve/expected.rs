@@ -1,7 +1,7 @@
 //! Infers, from the outside in, the type that the surrounding code expects of a body or an expression.
 
 use super::scope::arguments;
-use super::{Declaration, DeclarationKind, Query, Resolver, Type};
+use super::{Declaration, Query, Resolver, Type};
 use crate::Module;
 use crate::tree::Node;
 use pkl_parser::ast::{BinaryOp, BodyId, ExprId, ExprKind, ObjectMemberKind};
@@ -40,8 +40,7 @@ impl Resolver<'_> {
                 (Node::Member(outer, _), _) => self.element_of(module, outer),
                 _ => {
                     // `name { }` amends the value of the inherited property.
-                    let overridden =
-                        self.overridden(&Declaration::new(module, DeclarationKind::Node(parent)));
+                    let overridden = self.overridden(&Declaration::from_node(module, parent));
                     Type::any_of(overridden.first().map(|inherited| self.value_of(inherited)))
                 }
             };
@@ -54,9 +53,7 @@ impl Resolver<'_> {
         let ast = module.ast();
         let node = Node::Expr(id);
         self.run_query(module, node, Query::Expected, || match module.parent(node) {
-            Some(parent @ Node::Property(_)) => {
-                self.required_type(&Declaration::new(module, DeclarationKind::Node(parent)))
-            }
+            Some(parent @ Node::Property(_)) => self.required_type(&Declaration::from_node(module, parent)),
             Some(Node::Method(method)) => {
                 ast[method].return_type.map_or_default(|written| self.resolve_type(module, written, &[]))
             }

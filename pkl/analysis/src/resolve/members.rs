@@ -100,12 +100,8 @@ impl Resolver<'_> {
                 }
                 names
             });
-            return names
-                .get(name)
-                .into_iter()
-                .flatten()
-                .map(|kind| Declaration::new(module, *kind))
-                .collect();
+            let kinds = names.get(name).into_iter().flatten();
+            return kinds.map(|kind| Declaration::new(module, *kind)).collect();
         }
         let mut nodes = module.members(holder);
         // The properties that `when` generates are the object's own.
@@ -151,12 +147,8 @@ impl Resolver<'_> {
     pub(crate) fn overridden(&self, member: &Declaration) -> Vec<Declaration> {
         let holder = member.node().and_then(|node| member.module.parent(node));
         let is_member = matches!(member.node(), Some(Node::Property(_) | Node::Method(_)));
-        if !is_member || member.has(ModifierKind::Local) {
-            return Vec::new();
-        }
-        let Some(holder) = holder else {
-            return Vec::new();
-        };
+        let may_override = is_member && !member.has(ModifierKind::Local);
+        let Some(holder) = holder.filter(|_| may_override) else { return Vec::new() };
         let inherited = self.superclass(&member.module, holder, &member.bindings);
         let mut found = self.members(&member.module, &inherited, Some(member.name()));
         // Properties and methods have separate namespaces.

@@ -117,6 +117,10 @@ impl Declaration {
         Self { module: Rc::clone(module), kind, bindings: Rc::default() }
     }
 
+    pub(crate) fn from_node(module: &Rc<Module>, node: Node) -> Self {
+        Self::new(module, DeclarationKind::Node(node))
+    }
+
     /// Its node; `None` for an import or a parameter.
     pub(crate) fn node(&self) -> Option<Node> {
         if let DeclarationKind::Node(node) = self.kind { Some(node) } else { None }
@@ -226,13 +230,12 @@ impl<'a> Resolver<'a> {
     /// A class of `pkl:base`.
     pub(crate) fn built_in(&self, from: &Module, name: &str) -> Type {
         let Some(base) = self.import(from, "pkl:base") else { return Type::Unknown };
-        let class = Self::declared_in(&base, Node::Module, Some(name)).into_iter().find_map(|declaration| {
-            match declaration.node() {
-                Some(Node::Class(id)) => Some(id),
-                _ => None,
+        for declaration in Self::declared_in(&base, Node::Module, Some(name)) {
+            if let Some(Node::Class(id)) = declaration.node() {
+                return Type::plain(&base, Some(id));
             }
-        });
-        class.map_or_default(|id| Type::plain(&base, Some(id)))
+        }
+        Type::Unknown
     }
 
     /// Runs a query, unless it depends on itself or takes too long.
