@@ -116,8 +116,8 @@ impl Resolver<'_> {
         // Bodies and amending modules only set a property. Its type is declared further up the chain.
         let declared = &chain[..=chain.iter().rposition(Declaration::is_typed).unwrap_or(chain.len() - 1)];
         let is_in_class = |declaration: &&Declaration| {
-            let holder = declaration.node().and_then(|node| declaration.module.parent(node));
-            declaration.is_typed() || matches!(holder, Some(Node::Class(_)))
+            let holder = || declaration.node().and_then(|node| declaration.module.parent(node));
+            declaration.is_typed() || matches!(holder(), Some(Node::Class(_)))
         };
         let typed = chain.iter().find(|declaration| declaration.is_typed());
         // A default comes from a class or a typed declaration, never from a body that sets the property.

@@ -37,7 +37,8 @@ pub fn parse(name: &str, bytes: &[u8], limits: &Limits) -> Result<Document, Diag
     let mut report = Report::new(&source);
     let read = if looks_like_json(text) { json::read } else { yaml::read };
     let built = read(text, limits, &mut report);
-    let Some(built) = built.filter(|_| !report.has_errors()) else { return Err(report.finish()) };
+    let built = if report.has_errors() { None } else { built };
+    let Some(built) = built else { return Err(report.finish()) };
     if let Some(excess) = excess_resource(&built.value, &built.node, limits.max_resources) {
         let message = format!("The template has more than {} resources", limits.max_resources);
         let path = Path::of(["resources"]);

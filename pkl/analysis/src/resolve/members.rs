@@ -145,10 +145,9 @@ impl Resolver<'_> {
 
     /// The inherited declarations that a property or a method overrides, the nearest first. A local one overrides none.
     pub(crate) fn overridden(&self, member: &Declaration) -> Vec<Declaration> {
-        let holder = member.node().and_then(|node| member.module.parent(node));
-        let is_member = matches!(member.node(), Some(Node::Property(_) | Node::Method(_)));
-        let may_override = is_member && !member.has(ModifierKind::Local);
-        let Some(holder) = holder.filter(|_| may_override) else { return Vec::new() };
+        let Some(node @ (Node::Property(_) | Node::Method(_))) = member.node() else { return Vec::new() };
+        let holder = if member.has(ModifierKind::Local) { None } else { member.module.parent(node) };
+        let Some(holder) = holder else { return Vec::new() };
         let inherited = self.superclass(&member.module, holder, &member.bindings);
         let mut found = self.members(&member.module, &inherited, Some(member.name()));
         // Properties and methods have separate namespaces.

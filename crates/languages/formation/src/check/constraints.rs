@@ -68,7 +68,7 @@ impl Checker<'_> {
             Pattern::new(&text).map_err(|why| format!("`pattern` is not a usable regular expression: {why}"))
         };
         let report = |message: String| {
-            self.error(declared.span(), ErrorCode::InvalidValue, path.key("pattern"), message)
+            self.error(declared.span(), ErrorCode::InvalidValue, path.key("pattern"), message);
         };
         pattern.map_err(report).ok()
     }

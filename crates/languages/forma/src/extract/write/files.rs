@@ -217,11 +217,10 @@ impl Layout<'_, '_> {
             printer.out.push('\n');
         }
         printer.out.push('\n');
-        printer.out.push_str(&if is_main {
-            "forma ".to_owned()
-        } else {
-            format!("{DECLARED} = new Listing ")
-        });
+        printer.out.push_str(if is_main { "forma " } else { DECLARED });
+        if !is_main {
+            printer.out.push_str(" = new Listing ");
+        }
         // The file ends with a listing of all its declarations.
         let listed: Vec<_> = self.files[file]
             .declarations
