@@ -59,11 +59,8 @@ impl ValueWriter<'_, '_> {
         let WrittenValue { code, mut notes } =
             self.within("Config", |values| values.entries(config, &open, false, ValueContext::default()))?;
         notes.push("This is the raw configuration: no known class produces the same values.".to_owned());
-        self.record_loss(
-            &["Config".to_owned()],
-            Loss::Untyped,
-            "its configuration cannot be expressed with its class".to_owned(),
-        );
+        let message = "its configuration cannot be expressed with its class".to_owned();
+        self.record_loss(&["Config".to_owned()], Loss::Untyped, message);
         members.push(Member { notes, what: MemberKind::Property("config".into(), code) });
         Ok(members)
     }

@@ -118,12 +118,11 @@ fn without_flags(mut member: Member) -> Member {
 }
 
 fn as_entry(member: Member, name: &str) -> Member {
-    match member.what {
-        MemberKind::Property(key, code) if &*key == name => {
-            Member { notes: member.notes, what: MemberKind::Entry(key, code) }
-        }
-        what => Member { notes: member.notes, what },
-    }
+    let what = match member.what {
+        MemberKind::Property(key, code) if &*key == name => MemberKind::Entry(key, code),
+        what => what,
+    };
+    Member { notes: member.notes, what }
 }
 
 /// Changes each member of the object that `holder` has as its value.

@@ -78,10 +78,7 @@ impl ValueWriter<'_, '_> {
                 "it refers to `{to}`, which cannot be expressed, and its value is not known"
             )));
         };
-        let at = ValueContext::default();
-        let mut written = self.write(&super::Observed::Plain(gave.clone()), shape, at)?;
-        written.notes.push(why);
-        Ok(written)
+        self.resolved(gave, shape, ValueContext::default(), why)
     }
 
     /// Writes a string with references, or its resolved value if the references cannot be expressed.
@@ -95,14 +92,18 @@ impl ValueWriter<'_, '_> {
     ) -> WriteResult {
         match (self.template(formula, parts, shape), gave) {
             (Err(_), Some(gave)) => {
-                let mut written = self.write(&super::Observed::Plain(gave.clone()), shape, at)?;
-                written
-                    .notes
-                    .push("It was a string with references, which cannot be expressed here.".to_owned());
-                Ok(written)
+                let why = "It was a string with references, which cannot be expressed here.";
+                self.resolved(gave, shape, at, why.to_owned())
             }
             (written, _) => written,
         }
+    }
+
+    /// Writes the value that references had, with a note that says why they are not written.
+    fn resolved(&mut self, gave: &Json, shape: &TypeShape, at: ValueContext, why: String) -> WriteResult {
+        let mut written = self.write(&super::Observed::Plain(gave.clone()), shape, at)?;
+        written.notes.push(why);
+        Ok(written)
     }
 
     /// Writes a string with references, if the type accepts one directly or inside `formae.value(…)`.
@@ -112,16 +113,14 @@ impl ValueWriter<'_, '_> {
         parts: &[ObservedPart],
         shape: &TypeShape,
     ) -> WriteResult {
-        if !takes(shape, &[Kind::Embedded, Kind::Reference]) {
-            if !takes(shape, &[Kind::Secret]) {
-                return Err(Unwritable::new(
-                    "it is a string with references, which its type does not accept",
-                ));
-            }
-            let WrittenValue { code, notes } = self.embedded(formula, parts)?;
-            return Ok(WrittenValue { code: Code::formae("value", code), notes });
+        if takes(shape, &[Kind::Embedded, Kind::Reference]) {
+            return self.embedded(formula, parts);
         }
-        self.embedded(formula, parts)
+        if !takes(shape, &[Kind::Secret]) {
+            return Err(Unwritable::new("it is a string with references, which its type does not accept"));
+        }
+        let WrittenValue { code, notes } = self.embedded(formula, parts)?;
+        Ok(WrittenValue { code: Code::formae("value", code), notes })
     }
 
     /// Writes a formula, or else the parts as `formae.embed("…")`.
@@ -242,16 +241,15 @@ fn by_property(resource: &ResourceReferent, path: &Path, to: &Ref) -> Option<Cod
     let (shape, rest) = found.min_by_key(|(_, rest)| rest.len())?;
     let member = res().member(shape.name.as_str());
     let is_secret = matches!(shape.kind, ReferenceKind::Secret | ReferenceKind::Secrets);
+    let at = |code: Code, key: &String| code.call("at", vec![Code::text(key.as_str())]);
     let code = match (shape.kind, &rest[..]) {
-        (ReferenceKind::Secrets, [key]) => member.call("at", vec![Code::text(key.as_str())]),
+        (ReferenceKind::Secrets, [key]) => at(member, key),
         (ReferenceKind::Secrets, _) => return None,
         (_, []) => member,
-        (ReferenceKind::Mapping, keys) => {
-            keys.iter().fold(member, |code, key| code.call("at", vec![Code::text(key.as_str())]))
-        }
+        (ReferenceKind::Mapping, keys) => keys.iter().fold(member, at),
         (ReferenceKind::Listing, [first, more @ ..]) => {
             let index = member.call("at", vec![Code::Int(first.parse().ok().filter(|index| *index >= 0)?)]);
-            more.iter().fold(index, |code, key| code.call("at", vec![Code::text(key.as_str())]))
+            more.iter().fold(index, at)
         }
         _ => return None,
     };

@@ -39,13 +39,10 @@ impl Symbols {
 
     /// Returns the symbol of an import, adding it if it is new.
     pub(super) fn import(&mut self, import: Import) -> Symbol {
-        if let Some(known) = self.imports.get(&import) {
-            return *known;
-        }
-        let symbol = Symbol(self.all.len());
-        self.all.push(SymbolKind::Import(import.clone()));
-        self.imports.insert(import, symbol);
-        symbol
+        *self.imports.entry(import).or_insert_with_key(|import| {
+            self.all.push(SymbolKind::Import(import.clone()));
+            Symbol(self.all.len() - 1)
+        })
     }
 
     /// A module of a schema package.

@@ -314,11 +314,8 @@ impl ValueWriter<'_, '_> {
             (code, Some(flag), note)
         };
         let code = if once && holds { code.member("setOnce") } else { code };
-        self.record_loss(
-            &[],
-            Loss::Secret { flag },
-            "it is a secret, so a placeholder is written instead".to_owned(),
-        );
+        let message = "it is a secret, so a placeholder is written instead".to_owned();
+        self.record_loss(&[], Loss::Secret { flag }, message);
         Ok(WrittenValue { code, notes: vec![note] })
     }
 
