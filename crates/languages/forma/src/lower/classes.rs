@@ -88,7 +88,9 @@ pub(super) struct Shaping {
 
 /// The classes of one forma.
 pub(super) struct Classes {
-    known: FormaeClasses,
+    /// The classes that `@formae` itself defines, each with its role.
+    known: Vec<(ClassHandle, ClassRole)>,
+    sub_resource: ClassHandle,
     catalog: Option<Handle>,
     contents: Handle,
     meanings: HashMap<ClassHandle, ClassRole>,
@@ -96,17 +98,37 @@ pub(super) struct Classes {
     schemas: HashMap<ClassHandle, Arc<TypeSchema>>,
 }
 
-/// The classes that `@formae` itself defines.
-struct FormaeClasses {
-    list: Vec<(ClassHandle, fn() -> ClassRole)>,
-    sub_resource: ClassHandle,
-}
+/// The members of `$contents.classes` with their roles. The first match wins, so a subclass must precede its superclass.
+const ROLES: [(&str, ClassRole); 10] = [
+    ("resource", ClassRole::Resource),
+    ("stackResolvable", ClassRole::StackReference),
+    ("targetResolvable", ClassRole::TargetReference),
+    ("embedded", ClassRole::Embedded),
+    ("resolvable", ClassRole::Reference),
+    ("value", ClassRole::Value),
+    ("stack", ClassRole::Stack),
+    ("target", ClassRole::Target),
+    ("policy", ClassRole::Policy),
+    ("source", ClassRole::Source),
+];
 
 impl Classes {
     /// `contents` is the `$contents` property of `forma.pkl`.
     pub(super) fn new(session: &mut DetailedSession<'_, '_>, contents: Handle) -> Result<Self, Stop> {
+        let classes = session.property(contents, "classes")?;
+        // A project's older copy of the `formae` package has no sources.
+        let has_sources = session.has_property(classes, "source");
+        let mut class = |name: &str| match view_at(session, classes, name)? {
+            View::Class(class) => Ok(class),
+            _ => Err(Stop::unexpected("classes")),
+        };
+        let mut known = Vec::new();
+        for (name, role) in ROLES.into_iter().filter(|(name, _)| has_sources || *name != "source") {
+            known.push((class(name)?, role));
+        }
         Ok(Self {
-            known: FormaeClasses::new(session, contents)?,
+            known,
+            sub_resource: class("subResource")?,
             catalog: None,
             contents,
             meanings: HashMap::new(),
@@ -138,7 +160,7 @@ impl Classes {
         }
         let meaning = match self.role(session, class) {
             Some(meaning) => meaning,
-            None if session.is_subclass(class, self.known.sub_resource) => {
+            None if session.is_subclass(class, self.sub_resource) => {
                 ClassRole::SubResource(self.plan(session, class)?)
             }
             None => ClassRole::Data,
@@ -153,7 +175,7 @@ impl Classes {
         session: &mut DetailedSession<'_, '_>,
         class: ClassHandle,
     ) -> Option<ClassRole> {
-        self.known.list.iter().find(|(of, _)| session.is_subclass(class, *of)).map(|(_, meaning)| meaning())
+        self.known.iter().find(|(of, _)| session.is_subclass(class, *of)).map(|(_, role)| role.clone())
     }
 
     /// Returns the fields that are sent for a class's instances.
@@ -206,36 +228,6 @@ impl Classes {
         });
         self.schemas.insert(class, Arc::clone(&schema));
         Ok(schema)
-    }
-}
-
-impl FormaeClasses {
-    fn new(session: &mut DetailedSession<'_, '_>, contents: Handle) -> Result<Self, Stop> {
-        // The first match wins, so a subclass must precede its superclass.
-        type Named = (&'static str, fn() -> ClassRole);
-        const SOURCE: Named = ("source", || ClassRole::Source);
-        const NAMES: [Named; 9] = [
-            ("resource", || ClassRole::Resource),
-            ("stackResolvable", || ClassRole::StackReference),
-            ("targetResolvable", || ClassRole::TargetReference),
-            ("embedded", || ClassRole::Embedded),
-            ("resolvable", || ClassRole::Reference),
-            ("value", || ClassRole::Value),
-            ("stack", || ClassRole::Stack),
-            ("target", || ClassRole::Target),
-            ("policy", || ClassRole::Policy),
-        ];
-        let classes = session.property(contents, "classes")?;
-        // A project's older copy of the `formae` package has no sources.
-        let source = session.has_property(classes, SOURCE.0).then_some(SOURCE);
-        let mut class = |name: &str| -> Result<ClassHandle, Stop> {
-            match view_at(session, classes, name)? {
-                View::Class(class) => Ok(class),
-                _ => Err(Stop::unexpected("classes")),
-            }
-        };
-        let list = NAMES.iter().chain(&source).map(|(name, meaning)| Ok((class(name)?, *meaning)));
-        Ok(Self { list: list.collect::<Result<_, Stop>>()?, sub_resource: class("subResource")? })
     }
 }
 
