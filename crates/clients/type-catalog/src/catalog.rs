@@ -185,10 +185,8 @@ impl Catalog {
         // An exact name goes first. Others then follow only if they have every word of the query.
         let named = self.named(query);
         let others = ranking.positions.into_iter().map(|position| all[position]);
-        let others = others.filter(|entry| match named {
-            Some(named) => ranking.has_all_words && entry.name != named.name,
-            None => true,
-        });
+        let others = others
+            .filter(|entry| named.is_none_or(|named| ranking.has_all_words && entry.name != named.name));
         Matches {
             entries: named.into_iter().chain(others).collect(),
             has_all_words: ranking.has_all_words || named.is_some(),

@@ -128,9 +128,7 @@ impl<'a> Reader<'a> {
         let hint = self.annotation(class.annotations, |name| {
             name.ends_with("ResourceHint") && !name.contains("SubResource")
         });
-        let resource_type = hint.and_then(|annotation| {
-            self.text(self.members_of(annotation).find(|(name, _)| *name == "type")?.1)
-        });
+        let resource_type = hint.and_then(|annotation| self.text_in(annotation, "type"));
         Class {
             name: self.name(class.name).to_owned(),
             doc: self.doc(class.doc),
@@ -149,11 +147,7 @@ impl<'a> Reader<'a> {
         let hint = self.annotation(property.annotations, |name| name.ends_with("FieldHint"));
         let hints = hint.into_iter().flat_map(|annotation| self.members_of(annotation));
         let hints = hints.filter(|(_, value)| matches!(self.ast[*value].kind, ExprKind::Bool(true)));
-        let deprecated =
-            self.annotation(property.annotations, |name| name == "Deprecated").map(|annotation| {
-                let message = self.members_of(annotation).find(|(name, _)| *name == "message");
-                message.and_then(|(_, value)| self.text(value)).unwrap_or_default()
-            });
+        let deprecated = self.annotation(property.annotations, |name| name == "Deprecated");
         Some(Property {
             name: self.name(property.name).to_owned(),
             doc: self.doc(property.doc),
@@ -165,7 +159,7 @@ impl<'a> Reader<'a> {
             },
             is_fixed: modifiers.contains(ModifierKind::Fixed) || modifiers.contains(ModifierKind::Const),
             hints: hints.map(|(name, _)| name.to_owned()).collect(),
-            deprecated,
+            deprecated: deprecated.map(|annotation| self.text_in(annotation, "message").unwrap_or_default()),
         })
     }
 
@@ -186,8 +180,9 @@ impl<'a> Reader<'a> {
         })
     }
 
-    /// The value of a string literal, or of a property of the module that is one.
-    fn text(&self, value: ExprId) -> Option<String> {
+    /// The value of an annotation's member, if that is a string literal or a property of the module that is one.
+    fn text_in(&self, annotation: &Annotation, member: &str) -> Option<String> {
+        let (_, value) = self.members_of(annotation).find(|(name, _)| *name == member)?;
         let literal = |value: ExprId| match self.ast[value].kind {
             ExprKind::String(literal) => self.ast.constant(literal).map(str::to_owned),
             _ => None,

@@ -112,16 +112,12 @@ pub fn absorb_changes<'d>(
     let overrides = search.overrides(&candidates);
     search.try_overrides(&overrides);
     let outcome = |(index, &change): (usize, &Change<'d>)| {
-        let refusal = search.obstacles.get(&index).map(|obstacle| Refusal {
-            fragment: if matches!(
-                obstacle,
-                Obstacle::Secret | Obstacle::Mixed | Obstacle::PartlyManaged | Obstacle::OfCheckout
-            ) {
-                None
-            } else {
-                source.fragment(change)
-            },
-            obstacle: obstacle.clone(),
+        let refusal = search.obstacles.get(&index).map(|obstacle| {
+            let fragment = match obstacle {
+                Obstacle::Secret | Obstacle::Mixed | Obstacle::PartlyManaged | Obstacle::OfCheckout => None,
+                _ => source.fragment(change),
+            };
+            Refusal { obstacle: obstacle.clone(), fragment }
         });
         ChangeOutcome { change, place: source.place(change), refusal }
     };
