@@ -3,6 +3,7 @@
 
 use crate::item::member_node;
 use crate::report::Report;
+use formwork_core_model::wording::capitalised;
 use formwork_core_model::{
     Catalog, Diagnostic, ErrorCode, Expr, ExprLeaf, Json, Kind, Path, PropertySchema, Schema, SourceNode,
     Span, Suggest, TypeName, TypeRules, Visibility, same,
@@ -70,11 +71,7 @@ impl TypeInfo {
     /// The title at the start of a sentence. A title of several words is capitalised; a type name is unchanged.
     pub(crate) fn sentence_title(&self) -> String {
         let title = self.rules.title();
-        let mut letters = title.chars();
-        match letters.next() {
-            Some(first) if title.contains(' ') => first.to_uppercase().chain(letters).collect(),
-            _ => title.to_owned(),
-        }
+        if title.contains(' ') { capitalised(title) } else { title.to_owned() }
     }
 }
 
