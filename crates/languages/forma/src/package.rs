@@ -122,13 +122,10 @@ impl ModuleReader for PackageReader {
         let directory = Self::path(uri)?;
         let mut listed: Vec<Listed> = Vec::new();
         for rest in files().filter_map(|(path, _)| path.strip_prefix(directory)) {
-            let (name, is_directory) = match rest.split_once('/') {
-                Some((name, _)) => (name, true),
-                None => (rest, false),
-            };
+            let name = rest.split('/').next().unwrap_or(rest);
             // The paths are sorted, so the files of one subdirectory are adjacent.
             if listed.last().is_none_or(|last| last.name != name) {
-                listed.push(Listed { name: name.to_owned(), is_directory });
+                listed.push(Listed { name: name.to_owned(), is_directory: name != rest });
             }
         }
         Ok(listed)

@@ -107,12 +107,12 @@ impl Walk<'_, '_, '_> {
         let order = optional("replaceOrder")?;
         let stack = found.stack.clone().or_else(|| self.default_stack.clone());
         let target = found.target.clone().or_else(|| self.default_target.clone());
-        self.nodes.resources.push(SourceNode { span: found.span, key: None, children: children(nodes) });
+
         let (Some(stack), Some(target)) = (stack, target) else {
             self.report_unplaced(found);
-            self.nodes.resources.pop();
             return Ok(None);
         };
+        self.nodes.resources.push(SourceNode { span: found.span, key: None, children: children(nodes) });
         let path = Path::of(["Resources"]).index(index);
         if !defaults.is_empty() {
             self.defaults.insert(path.clone(), defaults);

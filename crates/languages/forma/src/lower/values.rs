@@ -311,9 +311,11 @@ impl Walk<'_, '_, '_> {
             };
             self.amended_defaults.pop();
             let Some(mut lowered) = lowered? else {
-                // A value that failed to evaluate has already been reported, so do not also call it missing.
+                // A value that failed to evaluate has already been reported, so do not also call it missing. That
+                // includes one that its type requires, rather than its hint.
                 if field.required && self.found.error_count() == mistakes {
-                    self.missing(field, at);
+                    let message = format!("The property `{}` must have a value", field.name);
+                    self.report(at.span, ErrorCode::MissingProperty, message);
                 }
                 continue;
             };
@@ -372,13 +374,6 @@ impl Walk<'_, '_, '_> {
             kept.push((name, span));
         }
         Ok(kept)
-    }
-
-    /// Reports a missing property that its hint requires. One that its type requires fails to evaluate
-    /// instead.
-    fn missing(&mut self, field: &super::classes::Field, at: ValueLocation) {
-        let message = format!("The property `{}` must have a value", field.name);
-        self.report(at.span, ErrorCode::MissingProperty, message);
     }
 
     /// Lowers a property's value, applying its transformation; `None` if it is not sent.

@@ -84,10 +84,9 @@ impl ResourceReader for Replaying {
     /// Records the answer during the real evaluation, and repeats it during one with dummy values.
     fn read(&self, uri: &str) -> ReadResult {
         let mut record = self.record.lock();
-        let is_active = record.is_active;
         let dummy_value = record.dummy_value;
         // A lookup's URI has its target's credentials, so its reader repeats the answers itself.
-        let is_active = is_active && self.scheme() != "lookup";
+        let is_active = record.is_active && self.scheme() != "lookup";
         if is_active && uri == DUMMY_VALUES {
             // No value from the command line counts, so dummy values are never applied.
             record.has_secrets = true;

@@ -126,11 +126,12 @@ impl Secrecy {
             (Ok((_, warnings)), Some(Ok(forma))) => Ok((forma, masks.diagnostics(&warnings, others))),
             // The forma is valid, but its secrets could not be marked.
             (Ok((forma, _)), refused) => {
+                let source_map = formwork_forma_model::conceal::concealed(forma.redacted_source());
                 let mut found = Diagnostics::default();
                 found.extend(
                     refused.and_then(Result::err).unwrap_or_else(|| vec![untraceable(other.as_ref().err())]),
                 );
-                Err(FormaError::Invalid(Box::new(Invalid { found, source_map: shown_sources(&forma) })))
+                Err(FormaError::Invalid(Box::new(Invalid { found, source_map })))
             }
             (Err(FormaError::Invalid(mut invalid)), _) => {
                 invalid.found = masks.diagnostics(&invalid.found, others);
@@ -242,11 +243,6 @@ fn expression_text(
 /// Whether an evaluation was stopped by a limit, such as that on time or memory.
 fn is_over_limit(outcome: &EvaluationResult) -> bool {
     matches!(outcome, Err(FormaError::Evaluate(error)) if error.code == pkl_core::ErrorCode::LimitExceeded)
-}
-
-/// The sources of a forma whose secrets could not be marked.
-fn shown_sources(forma: &Forma) -> formwork_core_model::SourceMap {
-    formwork_forma_model::conceal::concealed(forma.redacted_source())
 }
 
 /// The error for a forma that cannot be evaluated with any dummy value. The message of `cause` may quote one.
