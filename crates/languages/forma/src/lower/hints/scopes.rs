@@ -1,7 +1,7 @@
 //! Finds the declarations that a name can mean at a place in a module, by Pkl's rules of scope.
 
 use pkl_parser::ast::{
-    self, Ast, Body, Class, ClassMember, ExprKind, Import, ModifierKind, ModuleMember, Name,
+    self, Ast, Body, Class, ClassMember, ExprKind, Import, ModifierKind, ModuleMember, Name, ObjectMember,
     ObjectMemberKind, Parameter, Property,
 };
 use pkl_parser::{Interner, Parsed, Span, import_name, parse_module};
@@ -256,20 +256,20 @@ impl Module {
             let before = Span::new(0, body.span.start).text(&self.text).trim_end();
             let holder = if before.ends_with(')') { Holder::Amendment } else { Holder::Body };
             let mut properties = Vec::new();
-            self.collect_properties(body, &mut properties);
+            self.collect_properties(&ast[body.members], &mut properties);
             scopes.push((body.span, Scope::Object(properties, holder)));
         }
         scopes
     }
 
-    /// Adds the properties of a body to `found`, including those in the branches of `when`.
-    fn collect_properties<'m>(&'m self, body: &Body, found: &mut Vec<&'m Property>) {
-        for member in &self.ast[body.members] {
+    /// Adds the properties among a body's members to `found`, including those in the branches of `when`.
+    fn collect_properties<'m>(&'m self, members: &[ObjectMember], found: &mut Vec<&'m Property>) {
+        for member in members {
             match member.kind {
                 ObjectMemberKind::Property(id) => found.push(&self.ast[id]),
                 ObjectMemberKind::When { then, otherwise, .. } => {
                     for branch in std::iter::once(then).chain(otherwise) {
-                        self.collect_properties(&self.ast[branch], found);
+                        self.collect_properties(&self.ast[self.ast[branch].members], found);
                     }
                 }
                 _ => {}
@@ -282,12 +282,9 @@ impl Module {
 pub(crate) fn conditional_names(text: &Arc<str>) -> Vec<String> {
     let module = Module::parse(Arc::clone(text));
     let mut properties = Vec::new();
-    for member in module.ast.bodies().iter().flat_map(|body| &module.ast[body.members]) {
-        if let ObjectMemberKind::When { then, otherwise, .. } = member.kind {
-            for branch in std::iter::once(then).chain(otherwise) {
-                module.collect_properties(&module.ast[branch], &mut properties);
-            }
-        }
+    let members = module.ast.bodies().iter().flat_map(|body| &module.ast[body.members]);
+    for member in members.filter(|member| matches!(member.kind, ObjectMemberKind::When { .. })) {
+        module.collect_properties(std::slice::from_ref(member), &mut properties);
     }
     properties.iter().map(|property| module.name(property.name).to_owned()).collect()
 }
