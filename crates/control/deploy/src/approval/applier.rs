@@ -12,7 +12,7 @@ use formwork_access::stacks::{
 };
 use formwork_core_model::Timestamp;
 use formwork_iam::{Srn, SrnPattern};
-use formwork_identity::{IdentityError, Principal};
+use formwork_identity::Principal;
 use formwork_services::error::ControlError;
 use formwork_store_core::ReviewStatus;
 use std::sync::Arc;
@@ -21,7 +21,7 @@ use std::sync::Arc;
 struct Mandate<'a> {
     caller: &'a Principal,
     record: &'a ReviewRecord,
-    /// Each with the time of the approval.
+    /// Those who still exist, with their present permissions, each with the time of the approval.
     approvers: Vec<(Principal, Timestamp)>,
     required: &'a Requirements,
 }
@@ -72,8 +72,11 @@ impl Approvals {
             return Ok(applier);
         }
         let required = Requirements::load(&*self.services.reader, project).await?;
-        let mandate =
-            Mandate { caller, record, approvers: self.approvers_of(record).await?, required: &required };
+        let mut approvers = Vec::new();
+        for approval in &doc.approvals {
+            approvers.extend(self.person(&approval.by.owner).await?.map(|approver| (approver, approval.at)));
+        }
+        let mandate = Mandate { caller, record, approvers, required: &required };
         // Without a requirement it takes one other person, so that nobody gains a stack by approving their own plan.
         let is_covered = |name: &String| {
             let requirement = required.stacks.get(name).copied().unwrap_or_default();
@@ -119,19 +122,6 @@ impl Approvals {
             subject.allow(id, actions, vec![resource(FORMATION_SRN_TYPE, formation.as_str())]);
         }
         Ok(applier)
-    }
-
-    /// The approvers who still exist, with their present permissions.
-    async fn approvers_of(&self, record: &ReviewRecord) -> Result<Vec<(Principal, Timestamp)>, ControlError> {
-        let mut approvers = Vec::new();
-        for approval in &record.doc.approvals {
-            match self.services.authenticator.resume(&approval.by.owner, self.services.clock.now()).await {
-                Ok(approver) => approvers.push((approver, approval.at)),
-                Err(IdentityError::InvalidToken) => {}
-                Err(error) => return Err(error.into()),
-            }
-        }
-        Ok(approvers)
     }
 }
 

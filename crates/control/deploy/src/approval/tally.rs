@@ -124,6 +124,14 @@ impl ReviewRecord {
 }
 
 impl Approvals {
+    /// A person with their present permissions; `None` if they no longer exist.
+    pub(super) async fn person(&self, id: &ActorId) -> Result<Option<Principal>, ControlError> {
+        match self.services.authenticator.resume(id, self.services.clock.now()).await {
+            Err(IdentityError::InvalidToken) => Ok(None),
+            found => Ok(Some(found?)),
+        }
+    }
+
     /// Whether at least `missing` current users, not counting service accounts, may approve a change of a stack.
     pub async fn has_approvers(
         &self,
@@ -136,12 +144,7 @@ impl Approvals {
             if missing == 0 || user.kind() == UserKind::ServiceAccount {
                 continue;
             }
-            let person = match self.services.authenticator.resume(user.id(), self.services.clock.now()).await
-            {
-                Ok(person) => person,
-                Err(IdentityError::InvalidToken) => continue,
-                Err(error) => return Err(error.into()),
-            };
+            let Some(person) = self.person(user.id()).await? else { continue };
             if authorise::may(&person, &stack_request(APPROVE, project, stack)) {
                 missing -= 1;
             }
@@ -167,13 +170,7 @@ impl Approvals {
         }
         // An approval counts only while its approver exists, may approve, and is independent of the plan.
         for approval in std::mem::take(&mut record.doc.approvals) {
-            let approver =
-                match self.services.authenticator.resume(&approval.by.owner, self.services.clock.now()).await
-                {
-                    Ok(approver) => approver,
-                    Err(IdentityError::InvalidToken) => continue,
-                    Err(error) => return Err(error.into()),
-                };
+            let Some(approver) = self.person(&approval.by.owner).await? else { continue };
             let stacks = record.stacks_approved_by(&approver, required);
             if stacks.is_empty() || record.doc.objection(&approver, requirement, Some(approval.at)).is_some()
             {
