@@ -104,33 +104,24 @@ impl Approvals {
         let mut places = Vec::new();
         for (guardian, requirement) in &required.stacks {
             let is_narrow = requirement.is_narrow();
+            let guarded = |stack, target, objects| {
+                let guardian = guardian.clone();
+                GuardedPlace { guardian, stack, target, is_narrow, objects }
+            };
             let known = places.len();
             for stack in by_name.remove(guardian).unwrap_or_default() {
                 for (label, target) in used.remove(stack).unwrap_or_default() {
                     let objects =
                         GuardedObjects { stack: stack.clone(), target: label, rows: OnceLock::new() };
-                    places.push(GuardedPlace {
-                        guardian: guardian.clone(),
-                        stack: Some(stack.clone()),
-                        target,
-                        is_narrow,
-                        objects: requirement.covers.is_some().then_some(objects),
-                    });
+                    let objects = requirement.covers.is_some().then_some(objects);
+                    places.push(guarded(Some(stack.clone()), target, objects));
                 }
             }
             // A stack without any target keeps guarding the targets that it had last.
             if places.len() == known
                 && let Some(record) = required.places.get(guardian)
             {
-                for target in record.former.iter().cloned() {
-                    places.push(GuardedPlace {
-                        guardian: guardian.clone(),
-                        stack: None,
-                        target,
-                        is_narrow,
-                        objects: None,
-                    });
-                }
+                places.extend(record.former.iter().map(|target| guarded(None, target.clone(), None)));
             }
         }
         Ok(PlaceInventory { names, targets, places })

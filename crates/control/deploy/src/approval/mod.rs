@@ -10,7 +10,9 @@ mod requirements;
 mod review;
 mod tally;
 
-pub(crate) use guarded_places::{GuardedPlace, PlaceInventory, PlaceRecord, SharedTargets, Sharers};
+pub(crate) use guarded_places::{
+    GuardedPlace, PlaceInventory, PlaceRecord, SharedTargets, Sharers, StackTarget,
+};
 pub use objects::RefusedChange;
 use place::overlaps;
 pub(crate) use place::{distinguishing_scope, leads_to};

@@ -89,6 +89,11 @@ pub(crate) struct Roots<'h> {
 }
 
 impl<'h> Roots<'h> {
+    /// Whether a test holds for one of these known roots and one of the others.
+    pub(crate) fn any_pair(&self, others: &Roots<'_>, test: impl Fn(&Root<'_>, &Root<'_>) -> bool) -> bool {
+        self.known.iter().any(|own| others.known.iter().any(|other| test(own, other)))
+    }
+
     /// The directories that the settings of a place name as roots.
     pub(crate) fn from_place(place: &Place, hints: &'h PluginHints) -> Self {
         let mut roots = Self::default();

@@ -3,7 +3,7 @@
 //! The places are compared with those of guarded stacks.
 
 use super::touched::UsedTarget;
-use crate::approval::{PlaceInventory, distinguishing_scope};
+use crate::approval::{PlaceInventory, StackTarget, distinguishing_scope};
 use crate::assess::GuardContext;
 use crate::locate::places::{PlaceFinding, Places, known};
 use crate::shared::provisional_rows::{is_provisional, provisional_target_row};
@@ -27,6 +27,12 @@ pub(super) struct Destination {
     pub(super) is_new: bool,
     /// Whether its plugin could not be asked for its scope.
     pub(super) is_unverified: bool,
+}
+
+impl From<StackTarget> for Destination {
+    fn from(StackTarget { label, place }: StackTarget) -> Self {
+        Self { place, is_of_project: label.is_some(), is_new: false, is_unverified: false }
+    }
 }
 
 /// The destinations of one plan. Each target is looked up once.

@@ -3,7 +3,6 @@
 //! `web-prod` and `api-prod` may share an account, which each guards as a whole. An object of `web-prod` got there with the
 //! approval of both, and only creates, replacements and deletes need both again.
 
-use super::destinations::Destination;
 use super::own_objects::OwnObjects;
 use super::places::{GuardedChange, LocatedTarget};
 use super::touched::TouchedObjects;
@@ -152,13 +151,10 @@ async fn use_by_guardian(
         }
     }
     let their_roots = Roots::from_place(&guarded.target.place, context.assessor.services.catalog.hints());
-    let is_on_route = located.objects.iter().any(|object| {
-        located
-            .roots
-            .known
-            .iter()
-            .any(|own| their_roots.known.iter().any(|other| object.is_on_route(own, other)))
-    });
+    let is_on_route = located
+        .objects
+        .iter()
+        .any(|object| located.roots.any_pair(&their_roots, |own, other| object.is_on_route(own, other)));
     if is_on_route || has_objects_in(context, guarded, &rows, located, updates).await {
         return Ok(Some(match updates {
             [only] => format!("`{}`", only.step.label),
@@ -225,20 +221,12 @@ async fn has_objects_in(
     let assessor = context.assessor;
     let updated_rows: Vec<&Row> = updates.iter().map(|update| update.row).collect();
     let updated = OwnObjects::new(assessor, &located.destination.place, &updated_rows);
-    let mut theirs = TouchedObjects::default();
-    for row in rows.iter().filter(|row| !assessor.locator.is_data_source(row)) {
-        theirs.add_row(&assessor.locator, row, false);
-    }
+    let theirs = TouchedObjects::of_rows(&assessor.locator, rows);
     for (target, objects) in &theirs.0 {
         if guarded.target.label.as_deref().is_some_and(|label| label != target.label.as_str()) {
             continue;
         }
-        let place = guarded.target.place.clone();
-        let roots = Roots::from_place(&place, assessor.services.catalog.hints());
-        let is_of_project = guarded.target.label.is_some();
-        let destination = Destination { place, is_of_project, is_new: false, is_unverified: false };
-        let contents =
-            LocatedTarget { target, objects, destination, has_open_root: roots.has_unknown, roots };
+        let contents = LocatedTarget::new(assessor, target, objects, guarded.target.clone().into());
         if updated.contain(&context.plan.project, &contents).await {
             return true;
         }

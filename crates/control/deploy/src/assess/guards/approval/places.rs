@@ -29,6 +29,18 @@ pub(super) struct LocatedTarget<'a> {
     pub(super) has_open_root: bool,
 }
 
+impl<'a> LocatedTarget<'a> {
+    pub(super) fn new(
+        assessor: &'a Assessor,
+        target: &'a UsedTarget,
+        objects: &'a [TouchedObject],
+        destination: Destination,
+    ) -> Self {
+        let roots = Roots::from_place(&destination.place, assessor.services.catalog.hints());
+        Self { target, objects, destination, has_open_root: roots.has_unknown, roots }
+    }
+}
+
 /// A change at a guarded place.
 pub(super) struct GuardedChange<'a> {
     pub(super) guarded: &'a GuardedPlace,
@@ -229,14 +241,7 @@ async fn locate_targets<'a>(
             continue;
         }
         if let Some(destination) = destinations.resolve(target).await? {
-            let roots = Roots::from_place(&destination.place, context.assessor.services.catalog.hints());
-            located_targets.push(LocatedTarget {
-                target,
-                objects,
-                destination,
-                has_open_root: roots.has_unknown,
-                roots,
-            });
+            located_targets.push(LocatedTarget::new(context.assessor, target, objects, destination));
         }
     }
     for index in 0..located_targets.len() {
@@ -279,11 +284,8 @@ pub(super) fn guarded_changes<'a>(
                 continue;
             }
             let is_in_their_roots = |object: &&TouchedObject| {
-                roots.known.iter().any(|own| {
-                    theirs
-                        .known
-                        .iter()
-                        .any(|other| object.is_inside(own, other) || object.is_on_route(own, other))
+                roots.any_pair(theirs, |own, other| {
+                    object.is_inside(own, other) || object.is_on_route(own, other)
                 })
             };
             let reason = if destination.is_of_project && guarded.target.label.as_deref() == Some(label) {

@@ -1,12 +1,10 @@
 //! Finds the other stacks that a requirement restricts. It judges their stored objects as the guard would judge a
 //! change of each, and connects to no target.
 
-use super::destinations::Destination;
 use super::places::{LocatedTarget, covered_changes, guarded_changes};
 use super::touched::TouchedObjects;
 use crate::approval::{Requirements, Sharers};
 use crate::assess::Assessor;
-use crate::shared::roots::Roots;
 use formwork_core_model::ProjectId;
 use formwork_services::error::ControlError;
 use std::collections::BTreeSet;
@@ -29,31 +27,13 @@ impl Assessor {
                 continue;
             }
             let rows = self.services.reader.rows(stack).await?;
-            let mut touched = TouchedObjects::default();
-            for row in &rows {
-                if !self.locator.is_data_source(row) {
-                    touched.add_row(&self.locator, row, false);
-                }
-            }
+            let touched = TouchedObjects::of_rows(&self.locator, &rows);
             let mut located_targets = Vec::new();
             for (target, objects) in &touched.0 {
                 let stored =
                     self.approvals.stack_target(target.label.as_str(), &rows, &inventory.targets).await?;
                 let Some(stored) = stored else { continue };
-                let roots = Roots::from_place(&stored.place, self.services.catalog.hints());
-                let destination = Destination {
-                    is_of_project: stored.label.is_some(),
-                    place: stored.place,
-                    is_new: false,
-                    is_unverified: false,
-                };
-                located_targets.push(LocatedTarget {
-                    target,
-                    objects,
-                    destination,
-                    has_open_root: roots.has_unknown,
-                    roots,
-                });
+                located_targets.push(LocatedTarget::new(self, target, objects, stored.into()));
             }
             let changes = guarded_changes(self, &inventory, &located_targets);
             if !covered_changes(self, project, changes, &shared).await?.is_empty() {

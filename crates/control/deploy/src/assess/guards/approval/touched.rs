@@ -6,7 +6,7 @@ use crate::locate::Locator;
 use crate::shared::roots::Root;
 use formwork_core_model::{
     Action, Catalog as _, InputLeaf, InputPart, Json, Label, LookupRule, NativeId, Path, Row, RowId, StackId,
-    Step, StepId, TargetName, Tree, TypeName,
+    Step, StepId, Stored, TargetName, TargetRev, Tree, TypeName,
 };
 use std::collections::BTreeMap;
 
@@ -79,6 +79,7 @@ impl TouchedObjects {
         decided: &BTreeMap<StepId, Option<NativeId>>,
     ) -> Self {
         let locator = &context.assessor.locator;
+        let catalog = &*locator.services.catalog;
         let rows: BTreeMap<&RowId, &Row> = context.prepared.rows.iter().map(|row| (&row.id, row)).collect();
         let mut writes = BTreeMap::new();
         for step in &context.plan.steps {
@@ -88,7 +89,7 @@ impl TouchedObjects {
         }
         let mut touched = Self::default();
         for step in context.plan.steps.iter().filter(|step| step.changes_state()) {
-            if locator.services.catalog.kind_of(&step.type_name).only_passes_values() {
+            if catalog.kind_of(&step.type_name).only_passes_values() {
                 continue;
             }
             // A move also touches the place that its row leaves.
@@ -106,27 +107,23 @@ impl TouchedObjects {
             }
             ids.extend(decided.get(&step.id).into_iter().flatten().map(|id| ObjectId::Known(id.to_string())));
             for id in ids {
-                let target = UsedTarget {
-                    stack: step.stack.clone(),
-                    label: step.target.name.clone(),
-                    is_planned: true,
-                };
+                let properties =
+                    Properties::planned(context.plan, step).with_declared_names(step, &writes, catalog);
+                let label = Some(step.label.clone());
                 let is_written = step.action.has_effect();
-                touched.add(
-                    target,
-                    TouchedObject {
-                        label: Some(step.label.clone()),
-                        type_name: step.type_name.clone(),
-                        id,
-                        is_written,
-                        properties: Properties::planned(context.plan, step).with_declared_names(
-                            step,
-                            &writes,
-                            &*locator.services.catalog,
-                        ),
-                    },
-                );
+                let object =
+                    TouchedObject { label, type_name: step.type_name.clone(), id, is_written, properties };
+                touched.add(&step.stack, &step.target, true, object);
             }
+        }
+        touched
+    }
+
+    /// The objects of some rows. A data source has none.
+    pub(super) fn of_rows(locator: &Locator, rows: &[Row]) -> Self {
+        let mut touched = Self::default();
+        for row in rows.iter().filter(|row| !locator.is_data_source(row)) {
+            touched.add_row(locator, row, false);
         }
         touched
     }
@@ -134,51 +131,33 @@ impl TouchedObjects {
     /// Adds the objects that a row has or may have, and returns their ids. With `is_redirected`, they are at the place
     /// that the plan gives their target.
     pub(super) fn add_row(&mut self, locator: &Locator, row: &Row, is_redirected: bool) -> Vec<ObjectId> {
-        let mut objects = Vec::new();
+        let mut ids = Vec::new();
+        let mut add = |target: &TargetRev, type_name: &TypeName, id: ObjectId, layers: &[&Stored]| {
+            ids.push(id.clone());
+            let label = (!is_redirected).then(|| row.label.clone());
+            let properties = Properties::stored(layers);
+            let object =
+                TouchedObject { label, type_name: type_name.clone(), id, is_written: false, properties };
+            self.add(&row.stack, target, is_redirected, object);
+        };
         for object in row.current.iter().chain(&row.deposed) {
-            objects.push((
-                &object.target,
-                &object.type_name,
-                ObjectId::Known(object.native_id.to_string()),
-                Properties::stored(&[&object.sent, &object.echo]),
-            ));
+            let id = ObjectId::Known(object.native_id.to_string());
+            add(&object.target, &object.type_name, id, &[&object.sent, &object.echo]);
         }
         // An unfinished call may have created an object. Without an id, that could be anywhere under the root.
         if let Some(intent) = &row.intent {
             let sent = || intent.sent.at(&id_property(locator, &intent.type_name)?).map(|id| id.comparable());
             let id = intent.native_id.as_ref().map(ToString::to_string).or_else(|| text(sent()));
-            objects.push((
-                &intent.target,
-                &intent.type_name,
-                id.map_or(ObjectId::Below(String::new()), ObjectId::Known),
-                Properties::stored(&[&intent.sent]),
-            ));
-        }
-        let mut ids = Vec::new();
-        for (target, type_name, id, properties) in objects {
-            ids.push(id.clone());
-            let target = UsedTarget {
-                stack: row.stack.clone(),
-                label: target.name.clone(),
-                is_planned: is_redirected,
-            };
-            self.add(
-                target,
-                TouchedObject {
-                    label: (!is_redirected).then(|| row.label.clone()),
-                    type_name: type_name.clone(),
-                    id,
-                    is_written: false,
-                    properties,
-                },
-            );
+            let id = id.map_or(ObjectId::Below(String::new()), ObjectId::Known);
+            add(&intent.target, &intent.type_name, id, &[&intent.sent]);
         }
         ids
     }
 
-    fn add(&mut self, target: UsedTarget, object: TouchedObject) {
+    fn add(&mut self, stack: &StackId, target: &TargetRev, is_planned: bool, object: TouchedObject) {
         // The platform's objects and custom resources have no target.
-        if !target.label.as_str().is_empty() {
+        if !target.name.as_str().is_empty() {
+            let target = UsedTarget { stack: stack.clone(), label: target.name.clone(), is_planned };
             self.0.entry(target).or_default().push(object);
         }
     }
