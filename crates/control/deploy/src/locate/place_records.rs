@@ -6,7 +6,7 @@
 
 use super::Locator;
 use super::displacement::Displacements;
-use super::places::{Arrival, PlaceFinding, Places, Reason, known};
+use super::places::{Arrival, Places, Reason, known};
 use crate::shared::targets::is_target_named;
 use formwork_core_model::{Action, Json, Plan, ProjectId, Row, RowId, TargetAddress, is_target_stack};
 use formwork_engine::{Ending, ScopeRecord};
@@ -25,8 +25,31 @@ impl Locator {
         places: &Places,
         minted: &[RowId],
     ) -> Result<Vec<ObjectWrite>, ControlError> {
-        let records = self.changed_records(plan, rows, places, minted).await?;
-        Ok(records.iter().flat_map(|(target, record)| record.writes(&plan.project, target)).collect())
+        let mut writes = Vec::new();
+        let names: BTreeSet<&String> = places.found.keys().chain(&places.released).collect();
+        for name in names {
+            let arrival = places.arrival(name);
+            let is_released = places.released.contains(name);
+            if arrival.is_none() && !is_released {
+                continue;
+            }
+            let step = plan.steps.iter().find(|step| step.configures_target() && step.label.as_str() == name);
+            if let Some(target) = rows.iter().find(|row| is_target_named(row, name)) {
+                let before = ScopeRecord::read_for_replacement(&*self.services.reader, target).await?;
+                let (mut after, next) = with_arrival(before.clone(), arrival, plan);
+                if step.is_some() && (is_released || next.is_some()) {
+                    after = after.until_reconfigured(target, next);
+                }
+                if after != before {
+                    writes.extend(after.writes(&plan.project, &target.id));
+                }
+            } else if let Some((step, arrival)) = step.zip(arrival) {
+                // The plan creates the target.
+                let Some(id) = step.row.id(minted) else { continue };
+                writes.extend(ScopeRecord::new(arrival.to.clone().map(Scope::new)).writes(&plan.project, id));
+            }
+        }
+        Ok(writes)
     }
 
     /// Stores scope records, each under the id of its target's row, in one transaction.
@@ -47,45 +70,6 @@ impl Locator {
         });
         self.store.domain(None, None, job).await?;
         Ok(())
-    }
-
-    /// The scope records that a plan changes, each with its target's row.
-    async fn changed_records(
-        &self,
-        plan: &Plan,
-        rows: &[Row],
-        places: &Places,
-        minted: &[RowId],
-    ) -> Result<Vec<(RowId, ScopeRecord)>, ControlError> {
-        let mut records = Vec::new();
-        let names: BTreeSet<&String> = places.found.keys().chain(&places.released).collect();
-        for name in names {
-            let arrival = match places.found.get(name) {
-                Some(PlaceFinding::Arrived(arrival)) => Some(arrival),
-                _ => None,
-            };
-            let is_released = places.released.contains(name);
-            if arrival.is_none() && !is_released {
-                continue;
-            }
-            let step = plan.steps.iter().find(|step| step.configures_target() && step.label.as_str() == name);
-            if let Some(target) = rows.iter().find(|row| is_target_named(row, name)) {
-                let before = ScopeRecord::read_for_replacement(&*self.services.reader, target).await?;
-                let (mut after, next) = with_arrival(before.clone(), arrival, plan);
-                if step.is_some() && (is_released || next.is_some()) {
-                    after = after.until_reconfigured(target, next);
-                }
-                if after != before {
-                    records.push((target.id.clone(), after));
-                }
-            } else if let Some((step, arrival)) = step.zip(arrival) {
-                // The plan creates the target.
-                let id = step.row.id(minted);
-                records
-                    .extend(id.map(|id| (id.clone(), ScopeRecord::new(arrival.to.clone().map(Scope::new)))));
-            }
-        }
-        Ok(records)
     }
 }
 

@@ -55,6 +55,12 @@ pub(crate) enum PlaceFinding {
     Redirected { recorded: Scope, now: Scope, may_readdress: bool },
 }
 
+impl PlaceFinding {
+    fn arrival(&self) -> Option<&Arrival> {
+        if let Self::Arrived(arrival) = self { Some(arrival) } else { None }
+    }
+}
+
 /// A change to a target's scope record.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Arrival {
@@ -82,40 +88,38 @@ pub(crate) enum Reason {
 }
 
 impl Places {
+    /// The change to a target's record, if the operation will make one.
+    pub(crate) fn arrival(&self, name: &str) -> Option<&Arrival> {
+        self.found.get(name)?.arrival()
+    }
+
+    /// All such changes, by the labels of their targets.
+    fn changes(&self) -> impl Iterator<Item = (&String, &Arrival)> {
+        self.found.iter().filter_map(|(name, finding)| Some((name, finding.arrival()?)))
+    }
+
     /// The targets that lead elsewhere with the consent of `--take-over`.
     pub(crate) fn taken_over(&self) -> BTreeSet<String> {
-        let is_taken = |finding: &PlaceFinding| matches!(finding, PlaceFinding::Arrived(arrival) if arrival.reason == Reason::TakenOver);
-        self.found.iter().filter(|(_, finding)| is_taken(finding)).map(|(name, _)| name.clone()).collect()
+        self.takeovers().map(|(name, _)| name.to_owned()).collect()
     }
 
     /// The targets whose resources get another recorded place: they are taken over, or found at a new address.
     pub(crate) fn moved(&self) -> Vec<String> {
-        let mut moved = Vec::new();
-        for (name, finding) in &self.found {
-            if let PlaceFinding::Arrived(arrival) = finding
-                && matches!(arrival.reason, Reason::TakenOver | Reason::Readdressed)
-            {
-                moved.push(name.clone());
-            }
-        }
-        moved
+        let is_move = |reason| matches!(reason, Reason::TakenOver | Reason::Readdressed);
+        self.changes().filter(|(_, arrival)| is_move(arrival.reason)).map(|(name, _)| name.clone()).collect()
     }
 
     /// Whether a target leads to a place that no read has shown to have its resources.
     pub(crate) fn is_unconfirmed(&self, name: &str) -> bool {
-        let Some(PlaceFinding::Arrived(arrival)) = self.found.get(name) else { return false };
+        let Some(arrival) = self.arrival(name) else { return false };
         let has_scope = arrival.to.as_deref().is_some_and(|to| TargetAddress::in_scope(to).is_none());
         arrival.reason == Reason::TakenOver || arrival.reason == Reason::First && has_scope
     }
 
     /// The targets that are taken over, each with its recorded scope and its new one.
     pub fn takeovers(&self) -> impl Iterator<Item = (&str, [Option<&str>; 2])> {
-        self.found.iter().filter_map(|(name, finding)| match finding {
-            PlaceFinding::Arrived(arrival) if arrival.reason == Reason::TakenOver => {
-                Some((name.as_str(), [arrival.from.as_deref(), arrival.to.as_deref()]))
-            }
-            _ => None,
-        })
+        let taken = self.changes().filter(|(_, arrival)| arrival.reason == Reason::TakenOver);
+        taken.map(|(name, arrival)| (name.as_str(), [arrival.from.as_deref(), arrival.to.as_deref()]))
     }
 
     /// Makes the operation record the scope of a target that it creates, so that it sends no call to another place.
@@ -127,13 +131,8 @@ impl Places {
 
     /// The part that a saved plan keeps. Whether a target is vacant is found out again when the plan is applied.
     pub fn arrivals(&self) -> Arrivals {
-        let kept = self.found.iter().filter_map(|(name, finding)| match finding {
-            PlaceFinding::Arrived(arrival) if arrival.reason != Reason::Vacant => {
-                Some((name.clone(), arrival.clone()))
-            }
-            _ => None,
-        });
-        Arrivals(kept.collect())
+        let kept = self.changes().filter(|(_, arrival)| arrival.reason != Reason::Vacant);
+        Arrivals(kept.map(|(name, arrival)| (name.clone(), arrival.clone())).collect())
     }
 }
 
@@ -160,19 +159,14 @@ impl Locator {
         }
         let _timer = crate::shared::timer::Timer::start();
         let _stage = Stage::for_desired("locate", desired);
-        let endpoints = Endpoints {
-            moves: &state.moves,
-            confined: &state.confined,
-            ..Endpoints::new(&self.services, desired, rows)
-        };
+        let Relocations { moves, confined, .. } = &*state;
+        let endpoints = Endpoints { moves, confined, ..Endpoints::new(&self.services, desired, rows) };
         let mut checks = Vec::new();
         let mut reconfigured = BTreeMap::new();
         for (name, (stack, is_used)) in named_targets(desired, rows, state) {
-            reconfigured.extend(
-                endpoints
-                    .declared_in_place(stack, name, state.may_connect)
-                    .map(|endpoint| (name.to_owned(), endpoint)),
-            );
+            if let Some(endpoint) = endpoints.declared_in_place(stack, name, state.may_connect) {
+                reconfigured.insert(name.to_owned(), endpoint);
+            }
             if !state.places.found.contains_key(name) {
                 checks.push(self.find_planned(principal, endpoints, state, stack, name, is_used));
             }
@@ -216,12 +210,8 @@ impl Locator {
         let stacks = endpoints.desired.stacks.iter().map(|stack| &stack.id);
         let moving = moving_rows(state);
         let staying = endpoints.rows.iter().filter(|row| !moving.contains(&row.id));
-        let mut used = TargetUse::new(
-            target,
-            stacks,
-            staying,
-            in_place.map(|declaration| self.declared_place(declaration)),
-        );
+        let place = in_place.map(|declaration| self.declared_place(declaration));
+        let mut used = TargetUse::new(target, stacks, staying, place);
         // A row that arrives from another stack brings its address along.
         let arriving: BTreeSet<&RowId> =
             state.moves.iter().filter(|moved| moved.target.is_none()).map(|moved| &moved.row).collect();
@@ -379,11 +369,8 @@ impl Locator {
             {
                 let found =
                     self.find_address(project, target, record, &TargetAddress::default(), used).await?;
-                return Ok(if matches!(found, PlaceFinding::Redirected { .. }) {
-                    found
-                } else {
-                    PlaceFinding::Same
-                });
+                let is_redirected = matches!(found, PlaceFinding::Redirected { .. });
+                return Ok(if is_redirected { found } else { PlaceFinding::Same });
             }
             (None, _) | (_, Standing::Same) => return Ok(PlaceFinding::Same),
             (Some(recorded), Standing::Elsewhere(now)) => (recorded.clone(), Ok(now)),
@@ -536,12 +523,8 @@ pub(super) fn arrived(
     is_reconfigured: bool,
     reason: Reason,
 ) -> PlaceFinding {
-    PlaceFinding::Arrived(Arrival {
-        from: record.scope.as_ref().and_then(known),
-        to,
-        is_reconfigured,
-        reason,
-    })
+    let from = record.scope.as_ref().and_then(known);
+    PlaceFinding::Arrived(Arrival { from, to, is_reconfigured, reason })
 }
 
 /// The text of a scope that is not empty.

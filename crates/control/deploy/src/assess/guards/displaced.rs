@@ -8,7 +8,7 @@
 use crate::assess::GuardContext;
 use crate::assess::assessment::Assessment;
 use crate::locate::displacement::{Displacement, Displacements, FormerPlace};
-use crate::locate::places::{PlaceFinding, Places, Reason, known};
+use crate::locate::places::{Places, Reason, known};
 use crate::shared::steps::stack_name;
 use crate::shared::targets::is_target_named;
 use formwork_core_model::setting_names::is_only_credential;
@@ -49,7 +49,7 @@ pub(super) async fn check(
         let mut record = stored.clone().unwrap_or_default();
         let places = &assessment.facts.places;
         let is_changed = step.is_some_and(|step| step.action == Action::Update)
-            || matches!(places.found.get(target.label.as_str()), Some(PlaceFinding::Arrived(_)));
+            || places.arrival(target.label.as_str()).is_some();
         if is_changed || !record.entries.is_empty() {
             let change = TargetChange::from_step(context, places, target, step).await?;
             change.check(&mut record)?;
@@ -116,10 +116,7 @@ impl<'a> TargetChange<'a> {
         let unset = digest(&Json::Null);
         let record = ScopeRecord::read_for_replacement(&*assessor.services.reader, target).await?;
         let scope = record.scope.as_ref().and_then(known);
-        let arrival = match places.found.get(target.label.as_str()) {
-            Some(PlaceFinding::Arrived(arrival)) => Some(arrival),
-            _ => None,
-        };
+        let arrival = places.arrival(target.label.as_str());
         let new_scope = arrival.and_then(|arrival| arrival.to.clone()).filter(|_| scope.is_some());
         let has_scope =
             scope.is_some() && (new_scope.is_some() || arrival.is_none() && !record.allows_unknown);
@@ -253,12 +250,8 @@ impl<'a> TargetChange<'a> {
         let message = format!(
             "The plan points the target `{target}` elsewhere, and another project has resources there"
         );
-        let error = Diagnostic::error(
-            ErrorCode::AmbiguousName,
-            Path::of(["resources", target.as_str()]),
-            message,
-        )
-        .hint(
+        let path = Path::of(["resources", target.as_str()]);
+        let error = Diagnostic::error(ErrorCode::AmbiguousName, path, message).hint(
             "give this project's target another label, or pass `--take-over` to change the target for both",
         );
         ControlError::validation("Nothing was changed.")

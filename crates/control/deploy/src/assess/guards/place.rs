@@ -8,7 +8,7 @@
 
 use crate::assess::GuardContext;
 use crate::assess::assessment::Assessment;
-use crate::locate::places::{PlaceFinding, Places, Reason};
+use crate::locate::places::{PlaceFinding, Places};
 use crate::locate::redirected::{check_none_redirected, reject};
 use crate::shared::targets::is_target_named;
 use formwork_core_model::{Action, Diagnostic, ErrorCode, Path, Plan, Row};
@@ -68,12 +68,11 @@ fn unverified_forgets(places: &Places, plan: &Plan, rows: &[Row]) -> Vec<Diagnos
 
 /// A warning for each target whose new place `--take-over` accepts.
 fn taken_over(places: &Places) -> impl Iterator<Item = Diagnostic> {
-    places.found.iter().filter_map(|(name, finding)| {
-        let PlaceFinding::Arrived(arrival) = finding else { return None };
-        let now = Scope::new(arrival.to.clone().unwrap_or_default());
+    places.takeovers().map(|(name, [_, to])| {
+        let now = Scope::new(to.unwrap_or_default().to_owned());
         let message = format!("The target `{name}` {}", Misplaced::words(&now));
         let warning = Diagnostic::warning(ErrorCode::AmbiguousName, Path::root(), message)
             .hint("`--take-over` accepts this for every stack of this environment");
-        (arrival.reason == Reason::TakenOver).then(|| warning.refined(ErrorCode::WrongCluster))
+        warning.refined(ErrorCode::WrongCluster)
     })
 }

@@ -5,7 +5,7 @@
 use super::touched::UsedTarget;
 use crate::approval::{PlaceInventory, StackTarget, distinguishing_scope};
 use crate::assess::GuardContext;
-use crate::locate::places::{PlaceFinding, Places, known};
+use crate::locate::places::{Places, known};
 use crate::shared::provisional_rows::{is_provisional, provisional_target_row};
 use crate::shared::targets::is_target_named;
 use formwork_core_model::target_config::Config;
@@ -117,7 +117,7 @@ impl<'a> Destinations<'a> {
     /// The place of a stored target, and its endpoint if the caller may ask it.
     async fn stored_place(&self, target: &Row) -> Result<(Place, Option<Endpoint>), ControlError> {
         let mut place = self.context.assessor.approvals.stored_place(target).await?;
-        if let Some(PlaceFinding::Arrived(arrival)) = self.places.found.get(target.label.as_str()) {
+        if let Some(arrival) = self.places.arrival(target.label.as_str()) {
             place = place.with_scope(arrival.to.as_deref().unwrap_or_default());
         }
         Ok((place, self.context.caller.may_probe(target).then(|| target.clone().into())))
