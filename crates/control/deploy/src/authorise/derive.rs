@@ -8,8 +8,8 @@ use super::list::{Effect, Effects};
 use super::targets::configures;
 use crate::authorise::EffectAuthoriser;
 use crate::shared::provisional_rows::is_provisional;
-use crate::shared::targets::is_target_named;
 use crate::shared::targets::replacement::changed_keys;
+use crate::shared::targets::{is_target_named, with_stacks};
 use formwork_core_model::target::CONFIG;
 use formwork_core_model::{
     Action, BoundRef, Desired, Expr, ExprLeaf, InputLeaf, Label, Object, Path, Plan, ProjectId, Ref,
@@ -125,18 +125,12 @@ impl EffectAuthoriser {
 
     /// The imports at targets that the request creates or reconfigures.
     pub(super) fn import_effects(&self, desired: &Desired, rows: &[Row]) -> Effects {
-        let resources = || {
-            desired
-                .stacks
-                .iter()
-                .flat_map(|stack| stack.resources.iter().map(move |resource| (&stack.id, resource)))
-        };
         let is_unstored = |(stack, target): &(&StackId, &ResourceDesired)| {
             stored_target(rows, stack, target.label.as_str()).is_none_or(|sent| {
                 changed_keys(&target.properties, sent, &self.services.key).iter().any(|key| key == CONFIG)
             })
         };
-        let targets = resources().filter(|(_, target)| target.is_target()).filter(is_unstored);
+        let targets = with_stacks(desired).filter(|(_, target)| target.is_target()).filter(is_unstored);
         let unstored: BTreeSet<&str> = targets.map(|(_, target)| target.label.as_str()).collect();
         // A template keeps its `import` after the resource has an object, so such an import is skipped. For a forma
         // (a Pkl source), it was dropped earlier.
@@ -144,8 +138,8 @@ impl EffectAuthoriser {
             !self.services.conventions.shares_targets(stack)
                 && rows.iter().any(|row| row.label == *label && row.current.is_some())
         };
-        let imports =
-            resources().filter(|(_, resource)| resource.import.is_some() && !resource.handling.found);
+        let imports = with_stacks(desired)
+            .filter(|(_, resource)| resource.import.is_some() && !resource.handling.found);
         imports
             .filter_map(|(stack, resource)| {
                 let target = resource.target.as_ref().filter(|target| unstored.contains(target.as_str()))?;

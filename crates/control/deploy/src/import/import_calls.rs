@@ -3,8 +3,7 @@
 //!
 //! An object without a row is imported through a provisional row.
 
-use crate::import::Importer;
-use crate::shared::provisional_rows::provisional_row;
+use crate::import::{Importer, row_for};
 use crate::shared::secrets::is_secret;
 use formwork_core_model::{
     Catalog as _, Certainty, Desired, Expr, ExprLeaf, Label, NativeId, Path, ProjectId, ResourceDesired, Row,
@@ -100,16 +99,8 @@ impl Importer {
                     resource.import = None;
                     continue;
                 }
-                let target = resource.target.clone().unwrap_or_else(|| "".into());
                 let id = RowId::from(asked.len().to_string());
-                let row = provisional_row(
-                    id.clone(),
-                    &stack.id,
-                    &resource.type_name,
-                    &resource.label,
-                    &target,
-                    "".into(),
-                );
+                let row = row_for(&id, &stack.id, resource, "".into());
                 asked.push((row, question(resource, instance)));
                 declarations.push(catalog.is_group(&resource.type_name).then(|| resource.properties.clone()));
                 resources.push((id, resource, own));

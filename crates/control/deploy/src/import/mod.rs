@@ -178,14 +178,7 @@ impl Importer {
     /// other writers, so it gets the declaration as prior properties, and reports only the fields that concern it.
     fn placeholder(&self, id: &RowId, wanted: &ImportRequest<'_>) -> Row {
         let ImportRequest { stack, resource, native_id, .. } = *wanted;
-        let mut row = provisional_row(
-            id.clone(),
-            stack,
-            &resource.type_name,
-            &resource.label,
-            &wanted.target,
-            native_id.clone(),
-        );
+        let mut row = row_for(id, stack, resource, native_id.clone());
         if let Some(object) = &mut row.current
             && self.services.catalog.get(&resource.type_name).is_some_and(|rules| rules.abilities().dry_runs)
         {
@@ -273,6 +266,12 @@ impl Importer {
         let changed = changed_keys(&target.properties, &object.sent, &self.services.key);
         is_known && !changed.iter().any(|key| key == PLUGIN_NAMESPACE || key == CONFIG)
     }
+}
+
+/// A provisional row for the object of a declaration.
+fn row_for(id: &RowId, stack: &StackId, resource: &ResourceDesired, native_id: NativeId) -> Row {
+    let target = resource.target.clone().unwrap_or_else(|| "".into());
+    provisional_row(id.clone(), stack, &resource.type_name, &resource.label, &target, native_id)
 }
 
 /// The declarations that import an object and whose rows have none yet.

@@ -18,6 +18,7 @@ use crate::locate::relocations::Relocations;
 use crate::sent_code::SentCode;
 use crate::shared::handler_limits::HandlerLimits;
 use crate::shared::targets::endpoints::Endpoints;
+use crate::shared::targets::with_stacks;
 use formwork_core_model::{Catalog as _, Desired, Digest, Json, Observation, ProjectId, Row, RowId, Secret};
 use formwork_engine::{Engine, FreshPrivate, Share};
 use formwork_services::error::ControlError;
@@ -149,12 +150,9 @@ impl Observer {
         };
         let mut seen = BTreeMap::new();
         let unproven = UnverifiedReads::among(&relocations.places, &live);
-        let declared = desired
-            .stacks
-            .iter()
-            .flat_map(|stack| stack.resources.iter().map(|resource| (&stack.id, resource)));
+
         // Collected, since closures that live across an await make the future lose `Send`.
-        let targets: Vec<_> = declared.filter(|(_, resource)| resource.is_target()).collect();
+        let targets: Vec<_> = with_stacks(desired).filter(|(_, resource)| resource.is_target()).collect();
         for (stack, target) in targets {
             let name = target.label.as_str();
             let Some(endpoint) = endpoints.declared_in_place(stack, name, relocations.may_connect) else {

@@ -4,7 +4,12 @@ pub(crate) mod adjustment;
 pub(crate) mod endpoints;
 pub mod replacement;
 
-use formwork_core_model::{Row, StackId, is_target_stack};
+use formwork_core_model::{Desired, ResourceDesired, Row, StackId, is_target_stack};
+
+/// The declared resources, targets included, each with its stack.
+pub(crate) fn with_stacks(desired: &Desired) -> impl Iterator<Item = (&StackId, &ResourceDesired)> {
+    desired.stacks.iter().flat_map(|stack| stack.resources.iter().map(move |resource| (&stack.id, resource)))
+}
 
 /// Whether a row is the existing target of this name.
 pub fn is_target_named(row: &Row, name: &str) -> bool {
