@@ -4,6 +4,7 @@
 //! Under a new one, the plan only forgets one resource and creates another.
 
 use crate::prepare::PreparedPlan;
+use crate::shared::takeover::{required_in, sent_at};
 use formwork_core_model::{
     Action, Json, Observation, Path, Plan, Row, RowId, RowRef, Step, StepId, TypeName,
 };
@@ -27,15 +28,8 @@ pub(crate) fn recreated(prepared: &PreparedPlan) -> BTreeSet<StepId> {
     let creates = plan.steps.iter().filter(|step| matches!(step.action, Action::Create | Action::Replace));
     let declared: BTreeSet<_> = creates.filter_map(|step| declared_key(plan, step)).collect();
     let is_declared = |row: &Row| sent_key(plan, row).is_some_and(|key| declared.contains(&key));
-    let mut steps = BTreeSet::new();
-    for row in &prepared.rows {
-        if let Some(step) = forgotten.get(&row.id)
-            && is_declared(row)
-        {
-            steps.insert(*step);
-        }
-    }
-    steps
+    let rows = prepared.rows.iter().filter(|row| forgotten.contains_key(&row.id) && is_declared(row));
+    rows.map(|row| forgotten[&row.id]).collect()
 }
 
 /// The [`key`] of the object that a step declares.
@@ -49,9 +43,7 @@ fn declared_key(plan: &Plan, step: &Step) -> Option<(TypeName, String)> {
 fn sent_key(plan: &Plan, row: &Row) -> Option<(TypeName, String)> {
     let object =
         row.current.as_ref().filter(|object| without_id_suffix(object.native_id.as_str()).is_some())?;
-    key(plan, &object.type_name, |path| {
-        Some(object.sent.at(path).map_or(Json::Null, |value| value.comparable()))
-    })
+    key(plan, &object.type_name, |path| Some(sent_at(object, path)))
 }
 
 /// Identifies an object by its type and the values of its required properties; `None` unless its provider plans.
@@ -61,11 +53,6 @@ fn key(
     value: impl Fn(&Path) -> Option<Json>,
 ) -> Option<(TypeName, String)> {
     let pinned = plan.types.get(type_name).filter(|pinned| pinned.abilities.plans)?;
-    let required = pinned
-        .schema
-        .properties
-        .iter()
-        .filter(|(_, property)| property.hint.required || property.hint.required_on_create);
-    let paths: Vec<Path> = required.map(|(name, _)| Path::of([name])).collect();
+    let paths = required_in(&pinned.schema);
     Some((type_name.clone(), ObjectName::values_at(&paths, |path| value(path).map(with_plain_path))?))
 }

@@ -2,8 +2,8 @@
 //! Going back to an earlier state must not delete them.
 
 use formwork_core_model::{
-    Catalog as _, DeletionPolicy, Json, Object, Path, Planned, RefTarget, Row, RowId, Stored, StoredLeaf,
-    TypeName,
+    Catalog as _, DeletionPolicy, Json, Object, Path, Planned, RefTarget, Row, RowId, Schema, Stored,
+    StoredLeaf, TypeName,
 };
 use formwork_engine_core::namespace_of;
 use formwork_planner::{ObjectName, with_plain_path};
@@ -185,8 +185,11 @@ pub(crate) fn naming_paths(object: &Object, catalog: &TypeCatalog) -> Vec<Path> 
 
 /// The properties that each declaration of a type has.
 pub(crate) fn required_paths(type_name: &TypeName, catalog: &TypeCatalog) -> Vec<Path> {
-    let Some(rules) = catalog.get(type_name) else { return Vec::new() };
-    let properties = rules.schema().properties.iter();
+    catalog.get(type_name).map_or_default(|rules| required_in(rules.schema()))
+}
+
+pub(crate) fn required_in(schema: &Schema) -> Vec<Path> {
+    let properties = schema.properties.iter();
     let required =
         properties.filter(|(_, property)| property.hint.required || property.hint.required_on_create);
     required.map(|(name, _)| Path::of([name])).collect()
@@ -203,7 +206,7 @@ fn output(object: &Object, name: &str) -> Option<Json> {
 }
 
 /// The value that was last sent at a path, or null.
-fn sent_at(object: &Object, path: &Path) -> Json {
+pub(crate) fn sent_at(object: &Object, path: &Path) -> Json {
     object.sent.at(path).map_or(Json::Null, |value| value.comparable())
 }
 

@@ -16,6 +16,7 @@ use crate::shared::provisional_rows::provisional_row;
 use crate::shared::request::Intent;
 use crate::shared::steps::stack_name;
 use crate::terraform::steps::awaits_value;
+use formwork_core_model::wording::backticked;
 use formwork_core_model::{
     Action, Catalog as _, Condition, ErrorCode, Guard, InputFile, Json, LookupRule, NativeId, Object,
     Observation, OperationId, OperationRecord, Path, Plan, Planned, PlannedStack, Row, RowId, RowState,
@@ -567,10 +568,7 @@ fn differences(step: &Step, live: &Stored) -> String {
         .filter(|name| !same(&before[*name], &live[*name]))
         .map(String::as_str)
         .collect();
-    if names.is_empty() {
-        return String::new();
-    }
-    format!(" (`{}`)", Vec::from_iter(names).join("`, `"))
+    if names.is_empty() { String::new() } else { format!(" ({})", backticked(names)) }
 }
 
 /// Rejects a review for each object whose fingerprint has changed since its submission.

@@ -49,6 +49,21 @@ pub struct Overwrite {
     pub may_be_stale: bool,
 }
 
+impl Overwrite {
+    /// Drift within the declaration of a step, without the marks of a read.
+    fn new(step: &Step, drift: ResourceDrift, is_edited: bool) -> Self {
+        let resource = step.key();
+        Self {
+            resource,
+            drift,
+            is_undeclared: false,
+            is_edited,
+            mixed_parts: Vec::new(),
+            may_be_stale: false,
+        }
+    }
+}
+
 /// The drift that a plan would overwrite. Drift is left out if nothing of it would be lost: the plan leaves the
 /// object alone, the declaration agrees with the live value, or the change is Formwork's own or nobody's.
 pub(crate) async fn find_overwrites(
@@ -184,14 +199,7 @@ fn row_overwrite(
         DriftFound::Gone | DriftFound::Unreadable(_) => {}
     }
     let is_edited = row.current.as_ref().and_then(|object| first.declares_as_sent(object)) != Some(true);
-    Some(Overwrite {
-        resource: first.key(),
-        drift,
-        is_undeclared,
-        is_edited,
-        mixed_parts: Vec::new(),
-        may_be_stale: false,
-    })
+    Some(Overwrite { is_undeclared, ..Overwrite::new(first, drift, is_edited) })
 }
 
 /// The changes of undeclared values that a step loses.

@@ -202,14 +202,7 @@ pub(super) async fn add_undone_patches(
             && let Some(drift) = describe_drift(services, row, DriftFound::Changed(Vec::new()))
                 .or_else(|| interrupted_create(row))
         {
-            found.push(Overwrite {
-                resource: step.key(),
-                drift,
-                is_undeclared: false,
-                is_edited: edits.iter().any(|edit| edit.conflict),
-                mixed_parts: Vec::new(),
-                may_be_stale: false,
-            });
+            found.push(Overwrite::new(step, drift, edits.iter().any(|edit| edit.conflict)));
         }
         let Some(at) = found.iter().position(|overwrite| overwrite.drift.row == row.id) else { continue };
         let drift = &mut found[at].drift;

@@ -131,23 +131,18 @@ fn unmarked_secrets(resource: &ResourceDesired, catalog: &dyn Catalog) -> Vec<Js
 
 /// The parts of a value that the source spells out.
 fn literals(value: &Expr) -> Json {
-    match value {
-        Expr::Plain(value) => value.clone(),
-        Expr::Array(items) => items.iter().map(literals).collect(),
-        Expr::Object(members) => {
-            members.iter().map(|(key, member)| (key.to_string(), literals(member))).collect()
-        }
-        Expr::Leaf(ExprLeaf::Once(inner)) => literals(inner),
-        Expr::Leaf(ExprLeaf::Template(parts)) => {
+    value.to_json(&|leaf| match leaf {
+        ExprLeaf::Once(inner) => literals(inner),
+        ExprLeaf::Template(parts) => {
             let texts = parts.iter().filter_map(|part| match part {
                 Part::Text(text) => Some(&**text),
                 Part::Secret(_) | Part::Ref(_) => None,
             });
             texts.collect::<String>().into()
         }
-        Expr::Leaf(ExprLeaf::Formula(formula, _)) => Json::from(&**formula.program()),
-        Expr::Leaf(_) => Json::Null,
-    }
+        ExprLeaf::Formula(formula, _) => Json::from(&**formula.program()),
+        _ => Json::Null,
+    })
 }
 
 /// Appends the plaintexts of the marked secrets in a value to `found`.

@@ -102,14 +102,7 @@ impl Properties {
 
 /// A planned value, with [`UNKNOWN`] for each part that cannot be read.
 fn marked(value: &Planned) -> Json {
-    match value {
-        Tree::Plain(value) => value.clone(),
-        Tree::Leaf(_) => UNKNOWN.into(),
-        Tree::Array(items) => items.iter().map(marked).collect(),
-        Tree::Object(members) => {
-            members.iter().map(|(key, member)| (key.to_string(), marked(member))).collect()
-        }
-    }
+    value.to_json(&|_| UNKNOWN.into())
 }
 
 /// Sets the value at a path, and creates the objects and arrays on the way.

@@ -156,14 +156,9 @@ impl Assessor {
                 let is_group = group_types.contains(type_name);
                 existing(row, prepared.observed.get(&row.id), is_group)
             });
-            let (owners, resources): (Vec<_>, Vec<_>) = stored
-                .chain(
-                    plan.steps
-                        .iter()
-                        .filter(|step| is_comparable(&step.type_name))
-                        .filter_map(|step| created(plan, step)),
-                )
-                .unzip();
+            let comparable = plan.steps.iter().filter(|step| is_comparable(&step.type_name));
+            let (owners, resources): (Vec<_>, Vec<_>) =
+                stored.chain(comparable.filter_map(|step| created(plan, step))).unzip();
             let identities =
                 match self.engine.identities(project, &ActorId::from(ACTOR), &*plugin, resources).await {
                     Ok(identities) => identities,
@@ -178,14 +173,10 @@ impl Assessor {
                 .map(|identity| ProviderObject { owner: &owners[identity.resource], identity })
                 .collect();
             let mut name_conflicts = BTreeMap::<_, BTreeSet<_>>::new();
-            for conflict in [
-                delete_conflicts(plan, &deletes, &objects),
-                import_conflicts(plan, &objects),
-                overwrite_conflicts(plan, &deletes, &objects),
-            ]
-            .into_iter()
-            .flatten()
-            {
+            let mut conflicts = delete_conflicts(plan, &deletes, &objects);
+            conflicts.extend(import_conflicts(plan, &objects));
+            conflicts.extend(overwrite_conflicts(plan, &deletes, &objects));
+            for conflict in conflicts {
                 if reported.contains(&conflict.step.id) || conflict.is_overruled(plan, &rows, &reach) {
                     continue;
                 }
@@ -460,16 +451,13 @@ fn overwrite_conflicts<'t, 'a>(
                 || new.owner.is_root && other.owner.is_root
                 || (new.owner.stack, new.owner.target) == (other.owner.stack, other.owner.target);
             let involves_group = new.address().is_some() || other.address().is_some();
-            if is_comparable && involves_group && other.owner.row != new.owner.row {
-                let step = plan.steps.iter().find(|step| step.row == new.owner.row);
-                let found = step.zip(new.compare(other));
-                all.extend(found.map(|(step, comparison)| Conflict {
-                    step,
-                    affected: new,
-                    other,
-                    comparison,
-                    is_import: false,
-                }));
+            if is_comparable
+                && involves_group
+                && other.owner.row != new.owner.row
+                && let Some(step) = plan.steps.iter().find(|step| step.row == new.owner.row)
+                && let Some(comparison) = new.compare(other)
+            {
+                all.push(Conflict { step, affected: new, other, comparison, is_import: false });
             }
         }
     }
