@@ -165,12 +165,8 @@ pub struct ReviewRecord {
 
 impl ReviewRecord {
     pub async fn load(reader: &dyn Reader, id: &str) -> Result<Option<Self>, ControlError> {
-        Ok(reader
-            .object(id)
-            .await?
-            .filter(|object| object.type_name == REVIEW_TYPE)
-            .map(Self::read)
-            .transpose()?)
+        let found = reader.object(id).await?.filter(|object| object.type_name == REVIEW_TYPE);
+        Ok(found.map(Self::read).transpose()?)
     }
 
     /// Decodes a stored review.

@@ -78,13 +78,8 @@ impl Assessor {
     /// # Errors
     /// The store fails.
     pub async fn latest_operation(&self, project: &ProjectId) -> Result<u64, ControlError> {
-        Ok(self
-            .services
-            .reader
-            .latest_operations(project, None, 1)
-            .await?
-            .first()
-            .map_or(0, |(number, _)| *number))
+        let latest = self.services.reader.latest_operations(project, None, 1).await?;
+        Ok(latest.first().map_or(0, |(number, _)| *number))
     }
 
     /// The assumption that no operation or confirmation has followed a plan.

@@ -31,12 +31,8 @@ fn unsettled(prepared: &PreparedPlan) -> Vec<Row> {
     let deletes = |step: &&Step| {
         prepared.plan.is_group(&step.type_name) && matches!(step.action, Action::Delete { .. })
     };
-    let unread = prepared
-        .plan
-        .steps
-        .iter()
-        .filter(deletes)
-        .filter(|step| step.row.existing().is_some_and(|id| !prepared.observed.contains_key(id)));
+    let is_unread = |step: &&Step| step.row.existing().is_some_and(|id| !prepared.observed.contains_key(id));
+    let unread = prepared.plan.steps.iter().filter(deletes).filter(is_unread);
     let is_unsettled = |row: &&Row| {
         row.current
             .as_ref()

@@ -8,7 +8,7 @@ use super::derive::uses_target;
 use super::rules::may_all;
 use super::{AuthorisedCaller, Effect};
 use formwork_access::stacks::APPLY;
-use formwork_core_model::{Plan, ProjectId, Row, StackId, is_target_stack};
+use formwork_core_model::{Plan, Row, StackId, is_target_stack};
 use formwork_services::error::ControlError;
 use formwork_store_core::{ObjectWrite, Reader, Record, StoredRecord};
 use serde::{Deserialize, Serialize};
@@ -45,13 +45,6 @@ pub(super) async fn guests_among(reader: &dyn Reader, stacks: &[&StackId]) -> Re
     Ok(guests_in(&records.collect::<Result<Vec<_>, _>>()?))
 }
 
-async fn guest_records(
-    reader: &dyn Reader,
-    project: &ProjectId,
-) -> Result<Vec<StoredRecord<GuestDoc>>, ControlError> {
-    Ok(GuestDoc::list(reader, &GuestDoc::query().in_project(project)).await?.items)
-}
-
 fn guests_in(records: &[StoredRecord<GuestDoc>]) -> Guests {
     records.iter().map(|record| (record.doc.stack.clone(), record.doc.targets.clone())).collect()
 }
@@ -73,7 +66,8 @@ impl AuthorisedCaller {
         if arrivals.is_empty() {
             return Ok(Vec::new());
         }
-        let records = guest_records(&*self.authoriser.services.reader, &self.project).await?;
+        let query = GuestDoc::query().in_project(&self.project);
+        let records = GuestDoc::list(&*self.authoriser.services.reader, &query).await?.items;
         let before = guests_in(&records);
         // A stack is a guest at a target only if all of its arrivals there are as a guest.
         let mut are_guests: BTreeMap<(&StackId, &str), bool> = BTreeMap::new();

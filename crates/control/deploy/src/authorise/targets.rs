@@ -143,12 +143,9 @@ impl EffectAuthoriser {
         label: &str,
     ) -> Result<Option<TargetOwner>, ControlError> {
         let reader = &self.services.reader;
-        if let Some(record) =
-            TargetOwner::load(&*self.services.reader, &owner_record_id(project, label)).await?
-        {
-            return Ok(Some(
-                record.doc.checked(&self.services.authenticator, self.services.clock.now()).await?,
-            ));
+        if let Some(record) = TargetOwner::load(&**reader, &owner_record_id(project, label)).await? {
+            let now = self.services.clock.now();
+            return record.doc.checked(&self.services.authenticator, now).await.map(Some);
         }
         let stack = target_stack(project);
         // Search the latest operations on targets, newest first, for one that configured this target.

@@ -82,13 +82,9 @@ impl AuthorisedCaller {
     pub(crate) fn sees_formation(&self, id: &StackId) -> bool {
         let srn = Srn::new(&self.project, FORMATION_SRN_TYPE, id.as_str());
         let may = |action| authorise::may(self, &AccessRequest::new(action, &self.project, srn.clone()));
-        self.is_own_formation(id)
-            || ["formations:GetFormation", "formations:PlanFormation"].into_iter().any(may)
-    }
-
-    /// Whether this is the formation that the request plans or changes.
-    fn is_own_formation(&self, id: &StackId) -> bool {
-        self.covered().effects.0.contains(&Effect::Formation(Some(id.clone())))
+        // The request itself may plan or change it.
+        let is_own = self.covered().effects.0.contains(&Effect::Formation(Some(id.clone())));
+        is_own || ["formations:GetFormation", "formations:PlanFormation"].into_iter().any(may)
     }
 
     /// Replaces an owner's name with [`HIDDEN_RESOURCE`] wherever the caller may not see the owner's stack.

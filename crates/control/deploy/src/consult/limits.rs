@@ -65,11 +65,8 @@ impl ProviderPlanner {
             }
             let row = question.properties.row.as_ref().and_then(|id| rows.get(id).copied());
             if let Some(secret_source) = question.properties.new_secret_source(&question.stack, row) {
-                provider_plan_cache.withhold(
-                    request,
-                    &question,
-                    Unapplied::Secret(secret_source.label.clone()),
-                );
+                let unapplied = Unapplied::Secret(secret_source.label.clone());
+                provider_plan_cache.withhold(request, &question, unapplied);
                 continue;
             }
             // It is still asked, but only its dummy values could show a replacement.
@@ -89,11 +86,8 @@ impl ProviderPlanner {
             if let Some(secret_source) =
                 secret_source.filter(|_| settings.is_some() && !is_module_call(&question.type_name))
             {
-                provider_plan_cache.withhold(
-                    request,
-                    &question,
-                    Unapplied::Secret(secret_source.label.clone()),
-                );
+                let unapplied = Unapplied::Secret(secret_source.label.clone());
+                provider_plan_cache.withhold(request, &question, unapplied);
                 continue;
             }
             let unapplied = match settings {
@@ -145,11 +139,8 @@ impl ProviderPlanner {
             let target = &question.target.name;
             if let Some(failure) = opinion.failure.take() {
                 provider_plan_cache.opinions.answers.remove(&question.key);
-                provider_plan_cache.withhold(
-                    request,
-                    question,
-                    Unapplied::Failed(explained(&failure, target)),
-                );
+                let unapplied = Unapplied::Failed(explained(&failure, target));
+                provider_plan_cache.withhold(request, question, unapplied);
             } else if let Some((_, text)) = opinion.problems.iter_mut().find(|(path, _)| path.is_root()) {
                 *text = explained(text, target);
             }

@@ -73,12 +73,8 @@ impl StoredSettings {
             let id = step.row.existing()?;
             let changes =
                 super::details::settings(conventions, &prepared.plan, step, rows.get(id).copied(), &label_of);
-            let plain = |change: PropertyChange| {
-                (
-                    change.name.to_string(),
-                    change.before.map(|value| value.masked()),
-                    change.after.map(|value| value.masked()),
-                )
+            let plain = |PropertyChange { name, before, after, .. }| {
+                (name.to_string(), before.map(|value| value.masked()), after.map(|value| value.masked()))
             };
             (!changes.is_empty()).then(|| (step.id, changes.into_iter().map(plain).collect()))
         };
@@ -138,21 +134,16 @@ pub(crate) fn changes(services: &Services, prepared: &PreparedPlan) -> Vec<PlanC
 
 /// The changes of a plan whose rows have changed since.
 pub fn past_changes(services: &Services, plan: &Plan, settings: &StoredSettings) -> Vec<PlanChange> {
-    let observed = &BTreeMap::new();
-    let recreated = BTreeSet::new();
-    let settings = Some(settings);
-    changes_of(
-        services,
-        &PlanWithState {
-            plan,
-            rows: &[],
-            observed,
-            partial_texts: &[],
-            provider_values: &[],
-            recreated,
-            settings,
-        },
-    )
+    let basis = PlanWithState {
+        plan,
+        rows: &[],
+        observed: &BTreeMap::new(),
+        partial_texts: &[],
+        provider_values: &[],
+        recreated: BTreeSet::new(),
+        settings: Some(settings),
+    };
+    changes_of(services, &basis)
 }
 
 /// Builds one change for each resource, merging the steps that belong together.

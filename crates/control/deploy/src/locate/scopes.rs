@@ -397,7 +397,9 @@ impl Locator {
                 adoptions.entry((&step.type_name, native_id)).or_default().push(step);
             }
         }
-        let new_targets = plan.steps.iter().filter_map(|step| created_target(step, secrets));
+        let creates =
+            plan.steps.iter().filter(|step| step.action == Action::Create && is_target_stack(&step.stack));
+        let new_targets = creates.filter_map(|step| declared_target(step, secrets));
         let mut scopes = Scopes::of_request(self, caller).with_new_targets(new_targets);
         let mut elsewhere: BTreeMap<StepId, Vec<RowId>> = BTreeMap::new();
         for ((type_name, native_id), steps) in &adoptions {
@@ -421,14 +423,6 @@ impl Locator {
         }
         Ok(elsewhere)
     }
-}
-
-/// A provisional row for the shared target that a step creates. A target that refers to a resource has none.
-fn created_target(step: &Step, slots: &SecretSlots) -> Option<Endpoint> {
-    if step.action != Action::Create || !is_target_stack(&step.stack) {
-        return None;
-    }
-    declared_target(step, slots)
 }
 
 /// A provisional row for a target as a step configures it. A target that refers to a resource has none.

@@ -190,7 +190,8 @@ impl RelocationCheck<'_> {
         rows: &[&Row],
     ) -> Result<Option<Observations>, ControlError> {
         let target = self.endpoints.after_plan(stack, new.as_str());
-        let compared = match self.endpoints.stored(stack, old.as_str()) {
+        let stored = self.endpoints.stored(stack, old.as_str());
+        let compared = match stored {
             Some(old_target) => self.compare(old_target, &target, rows).await?,
             // A state edit leaves a row without a target only if its provider has no settings, and so only one place.
             None if old.as_str().is_empty() => {
@@ -202,9 +203,7 @@ impl RelocationCheck<'_> {
         let seen = self.read(endpoint, rows).await;
         let (why, doubtful) = match &verified {
             Ok(()) => ("a read failed", listed(rows, &seen, Observation::is_failed)),
-            Err(why) => {
-                (why.as_str(), self.doubtful(self.endpoints.stored(stack, old.as_str()), rows, &seen).await)
-            }
+            Err(why) => (why.as_str(), self.doubtful(stored, rows, &seen).await),
         };
         if doubtful.is_empty() {
             return Ok(verified.is_ok().then_some(seen));
@@ -215,12 +214,8 @@ impl RelocationCheck<'_> {
             "make both targets reachable; if only the address changed, keep the label `{old}` and pass `--readdress {old}`. \
              If their plugin reports no scope, say with `place` on both whether they are one place"
         );
-        Err(self.error(
-            self.endpoints.declaration(stack, new.as_str()).map(|(_, declared)| declared),
-            message,
-            doubtful,
-            hint,
-        ))
+        let declared = self.endpoints.declaration(stack, new.as_str()).map(|(_, declared)| declared);
+        Err(self.error(declared, message, doubtful, hint))
     }
 
     /// Checks the targets that would be replaced, and returns the rows of those that only change their address.
@@ -365,12 +360,8 @@ impl RelocationCheck<'_> {
         };
         let Some(endpoint) = self.connect(new).await? else { return Ok(Default::default()) };
         let unrecorded = ScopeRecord::default();
-        let now = match self
-            .observer
-            .engine
-            .standing(self.project, &ACTOR.into(), endpoint, &unrecorded, None)
-            .await
-        {
+        let engine = &self.observer.engine;
+        let now = match engine.standing(self.project, &ACTOR.into(), endpoint, &unrecorded, None).await {
             Standing::Unrecorded(now) => TargetAddress::in_scope(now.as_str()),
             _ => None,
         };

@@ -170,9 +170,7 @@ impl SentCode {
     async fn is_current(&self, code: &CodeUse<'_>, checksum: &str) -> Result<bool, ControlError> {
         let rows = self.services.reader.rows(code.stack).await?;
         let at_target = rows.iter().filter(|row| row.is_at(code.target));
-        Ok(at_target
-            .flat_map(|row| stored_checksums(std::slice::from_ref(row)))
-            .any(|stored| stored == checksum))
+        Ok(stored_checksums(at_target).iter().any(|stored| stored == checksum))
     }
 
     /// Requires an action on a target, and audits a denial.

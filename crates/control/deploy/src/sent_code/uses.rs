@@ -89,13 +89,8 @@ impl SentCode {
                 targets.iter().find(|row| is_target_named(row, target)).and_then(|row| row.current.as_ref());
             let declared = object.map(|object| Config::stored(&object.sent));
             let is_root = call.sent_workspace().is_some();
-            uses.push(CodeUse {
-                checksum: Some(checksum.to_owned()),
-                is_root,
-                stack: &row.stack,
-                target,
-                declared,
-            });
+            let checksum = Some(checksum.to_owned());
+            uses.push(CodeUse { checksum, is_root, stack: &row.stack, target, declared });
         }
         self.check(Some(caller), project, &uses).await
     }
@@ -117,9 +112,9 @@ pub(super) fn root_checksum(row: &Row) -> Option<String> {
 }
 
 /// The checksums of the modules that some rows have run, or are running.
-pub(super) fn stored_checksums(rows: &[Row]) -> Vec<String> {
+pub(super) fn stored_checksums<'r>(rows: impl IntoIterator<Item = &'r Row>) -> Vec<String> {
     let mut all: Vec<&Stored> = Vec::new();
-    for row in rows.iter().filter(|row| row.is_live() && is_module_call(&row.type_name)) {
+    for row in rows.into_iter().filter(|row| row.is_live() && is_module_call(&row.type_name)) {
         all.extend(row.current.iter().chain(&row.deposed).map(|object| &object.sent));
         all.extend(row.intent.iter().map(|intent| &intent.sent));
     }

@@ -135,9 +135,7 @@ impl Assessor {
                 }
             }
             contents.append(&mut facts.contents);
-            for diagnostic in facts.diagnostics {
-                found.push(diagnostic);
-            }
+            found.extend(facts.diagnostics);
         }
         Ok((found, contents))
     }

@@ -17,16 +17,11 @@ pub(super) async fn check(
     for row in &context.prepared.rows {
         let Some(object) = row.current.as_ref().filter(|object| !object.dropped.is_empty()) else { continue };
         let own = context.plan.steps.iter().filter(|step| step.row.existing() == Some(&row.id));
-        assessment.warn(own.filter(|step| matches!(step.action, Action::NoOp | Action::Record)).filter_map(
-            |step| {
-                let warning = Diagnostic::warning(
-                    ErrorCode::InvalidValue,
-                    Path::root(),
-                    dropped_message(step, object)?,
-                );
-                Some(warning.refined(ErrorCode::ValueDropped).at_step(step))
-            },
-        ));
+        for step in own.filter(|step| matches!(step.action, Action::NoOp | Action::Record)) {
+            let Some(message) = dropped_message(step, object) else { continue };
+            let warning = Diagnostic::warning(ErrorCode::InvalidValue, Path::root(), message);
+            assessment.warn([warning.refined(ErrorCode::ValueDropped).at_step(step)]);
+        }
     }
     Ok(())
 }

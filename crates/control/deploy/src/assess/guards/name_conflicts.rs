@@ -98,12 +98,8 @@ pub(super) async fn check(
             assessment.warn([shares_name(step, &owner)]);
         } else if name_conflict.is_certain() {
             let renamed = stack_alias_advice(context, step, &name_conflict.stack, stack);
-            found.push(overwrites(step, name_conflict, &owner).hint(remedy(
-                name_conflict,
-                stack,
-                are_formae,
-                &renamed,
-            )));
+            let hint = remedy(name_conflict, stack, are_formae, &renamed);
+            found.push(overwrites(step, name_conflict, &owner).hint(hint));
         } else {
             assessment.warn([may_overwrite(step, &owner)]);
         }

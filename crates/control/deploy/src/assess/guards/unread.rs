@@ -46,13 +46,7 @@ pub(super) async fn check(
 
 /// One error for each target with objects that could not be read, and that the plan may leave unchanged.
 fn violations(plan: &Plan, rows: &[Row], observed: &BTreeMap<RowId, Observation>) -> Vec<Diagnostic> {
-    let unread: BTreeMap<&RowId, &str> = (observed.iter())
-        .filter_map(|(row, seen)| match seen {
-            Observation::Failed { message, .. } => Some((row, message.as_str())),
-            Observation::Present { .. } | Observation::Gone { .. } => None,
-        })
-        .collect();
-    if unread.is_empty() {
+    if !observed.values().any(Observation::is_failed) {
         return Vec::new();
     }
 
@@ -61,13 +55,13 @@ fn violations(plan: &Plan, rows: &[Row], observed: &BTreeMap<RowId, Observation>
     let pending: Vec<&Step> = plan.steps.iter().filter(|step| is_pending_target(step)).collect();
     let mut by_target: BTreeMap<&str, Vec<(&Row, &str)>> = BTreeMap::new();
     for row in rows.iter().filter(|row| kept.contains(&row.id) && !written.contains(&row.id)) {
-        let Some(reason) = unread.get(&row.id) else { continue };
+        let Some(Observation::Failed { message, .. }) = observed.get(&row.id) else { continue };
         let target = row.target().map_or("", |name| name.as_str());
         let is_its_target = |step: &&Step| {
             step.label.as_str() == target && (step.stack == row.stack || is_target_stack(&step.stack))
         };
         if !pending.iter().any(is_its_target) {
-            by_target.entry(target).or_default().push((row, *reason));
+            by_target.entry(target).or_default().push((row, message.as_str()));
         }
     }
     by_target.iter().filter_map(|(target, rows)| diagnostic(target, rows)).take(MAX_TARGETS).collect()

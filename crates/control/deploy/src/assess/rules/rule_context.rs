@@ -36,11 +36,8 @@ impl RuleContext {
 impl RuleRunner {
     /// The present circumstances of a project, without those of a request.
     pub async fn rule_context(&self, project: &ProjectId) -> Result<RuleContext, ControlError> {
-        self.rule_context_of(
-            project,
-            self.services.conventions.stack_names(&*self.services.reader, project).await?,
-        )
-        .await
+        let stacks = self.services.conventions.stack_names(&*self.services.reader, project).await?;
+        self.rule_context_of(project, stacks).await
     }
 
     /// The same, as far as they concern the stacks of a plan's changes.
@@ -54,11 +51,8 @@ impl RuleRunner {
         for JudgedChange { change, .. } in subjects {
             names.extend(change.stack.iter().chain(&change.former_stack).cloned());
         }
-        self.rule_context_of(
-            project,
-            self.services.conventions.stacks_called(&*self.services.reader, project, names).await?,
-        )
-        .await
+        let stacks = self.services.conventions.stacks_called(&*self.services.reader, project, names).await?;
+        self.rule_context_of(project, stacks).await
     }
 
     async fn rule_context_of(

@@ -144,12 +144,9 @@ impl ProviderPlanner {
                 continue;
             }
             if !deferred.logs.contains_key(&row.stack) {
-                deferred.logs.insert(
-                    row.stack.clone(),
-                    ReadLog::for_stack(&*self.services.reader, &row.stack).await?.0,
-                );
-                needs_refresh
-                    .extend(RowsToRefresh::for_stack(&*self.services.reader, &row.stack).await?.0.rows);
+                let reader = &*self.services.reader;
+                deferred.logs.insert(row.stack.clone(), ReadLog::for_stack(reader, &row.stack).await?.0);
+                needs_refresh.extend(RowsToRefresh::for_stack(reader, &row.stack).await?.0.rows);
             }
             if deferred.forces_all && !known_drift.contains_key(&row.stack) {
                 known_drift.insert(&row.stack, KnownDrift::load(&*self.services.reader, &row.stack).await?);

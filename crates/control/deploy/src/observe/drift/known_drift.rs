@@ -41,9 +41,10 @@ pub struct Reading {
     pub seen: Seen,
 }
 
-#[derive(Serialize, Deserialize)]
+#[derive(Default, PartialEq, Serialize, Deserialize)]
 struct DriftDoc {
     findings: BTreeMap<RowId, DriftFinding>,
+    /// If the last sync found the stack behind an upstream, a mark of that finding.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     behind: Option<String>,
 }
@@ -58,9 +59,7 @@ pub struct KnownDrift {
     id: String,
     /// `None` until it is first written.
     original: Option<Original>,
-    findings: BTreeMap<RowId, DriftFinding>,
-    /// If the last sync found the stack behind an upstream, a mark of that finding.
-    behind: Option<String>,
+    doc: DriftDoc,
     /// Whether it must be replaced, even if a sync finds nothing.
     is_damaged: bool,
 }
@@ -85,10 +84,9 @@ impl KnownDrift {
     }
 
     fn decode(id: String, found: Option<StoredObject>) -> Result<Self, StoreError> {
-        let record = DriftDoc::decode_found(found)?;
-        let behind = record.as_ref().and_then(|record| record.doc.behind.clone());
-        let (findings, original) = record.map(|record| (record.doc.findings, record.original)).unzip();
-        Ok(Self { id, original, findings: findings.unwrap_or_default(), behind, is_damaged: false })
+        let (doc, original) =
+            DriftDoc::decode_found(found)?.map(|record| (record.doc, record.original)).unzip();
+        Ok(Self { id, original, doc: doc.unwrap_or_default(), is_damaged: false })
     }
 
     /// Reads the record for a sync, which replaces a damaged one.
@@ -96,8 +94,7 @@ impl KnownDrift {
         let id = record_id(stack);
         let (doc, original) = to_replace::<DriftDoc>(reader.object(&id).await?);
         let is_damaged = doc.is_none() && original.is_some();
-        let (findings, behind) = doc.map_or_default(|doc| (doc.findings, doc.behind));
-        Ok(Self { id, original, findings, behind, is_damaged })
+        Ok(Self { id, original, doc: doc.unwrap_or_default(), is_damaged })
     }
 
     /// The write that deletes the record, with its stack.
@@ -107,20 +104,18 @@ impl KnownDrift {
 
     /// When a sync first found a row's object deleted, if the last one did.
     pub fn gone_since(&self, row: &Row) -> Option<Timestamp> {
-        self.findings
-            .get(&row.id)
-            .filter(|finding| finding.is_gone && finding.is_about(row))
-            .map(|finding| finding.since)
+        let finding = self.doc.findings.get(&row.id)?;
+        (finding.is_gone && finding.is_about(row)).then_some(finding.since)
     }
 
     /// Whether there is neither a finding nor damage.
     pub fn is_empty(&self) -> bool {
-        self.findings.is_empty() && self.behind.is_none() && !self.is_damaged
+        self.doc == DriftDoc::default() && !self.is_damaged
     }
 
     /// The mark of the finding that the stack is behind an upstream, if the last sync had one.
     pub fn behind(&self) -> Option<&str> {
-        self.behind.as_deref()
+        self.doc.behind.as_deref()
     }
 
     /// Returns the write that records a sync, and the rows whose drift is new; `None` if nothing differs. `rows` are
@@ -137,7 +132,7 @@ impl KnownDrift {
         let mut new = Vec::new();
         for row in rows {
             let Some(object) = &row.current else { continue };
-            let known = self.findings.get(&row.id).filter(|finding| finding.is_about(row));
+            let known = self.doc.findings.get(&row.id).filter(|finding| finding.is_about(row));
             let reading = seen.get(&row.id).filter(|reading| reading.generation == row.generation);
             let finding = match (reading.map(|reading| reading.seen), known) {
                 (Some(Seen::AsApplied), _) | (None, None) => continue,
@@ -154,9 +149,10 @@ impl KnownDrift {
             };
             findings.insert(row.id.clone(), finding);
         }
-        if findings == self.findings && behind == self.behind && !self.is_damaged {
+        let doc = DriftDoc { findings, behind };
+        if doc == self.doc && !self.is_damaged {
             return None;
         }
-        Some((DriftDoc { findings, behind }.write(&self.id, Some(project), self.original.as_ref()), new))
+        Some((doc.write(&self.id, Some(project), self.original.as_ref()), new))
     }
 }

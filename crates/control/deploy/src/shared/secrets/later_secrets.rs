@@ -176,13 +176,9 @@ async fn with_paths_of(
         if is_own {
             // The operation at the moment counts too: it is the one that has read these values.
             let from = Moment { operation: None, ..moment };
-            let entries: Vec<NewSecrets> = earlier_entries(
-                services,
-                &HistorySubject::Secrets(&stack).key(),
-                from,
-                &mut progress.pasted_before,
-            )
-            .await?;
+            let key = HistorySubject::Secrets(&stack).key();
+            let entries: Vec<NewSecrets> =
+                earlier_entries(services, &key, from, &mut progress.pasted_before).await?;
             secrets.index.add_digests(entries.into_iter().flat_map(|entry| entry.pasted));
         }
         // Follow the rows that have left the stack to the stack that has them now.

@@ -39,14 +39,10 @@ pub(super) fn losses<'a>(plan: &Plan, site: &DeletionSite<'a>, inside: &'a [Cont
         let is_moved = same_scope == Sameness::Unknown
             && contained_object.native_id.is_none()
             && plan.steps.iter().any(|step| creates_successor(step, deletion.step, contained_object));
+        let ObjectState { stack, type_name, label, target, lifetime, .. } = *contained_object;
         if !is_moved
-            && is_lost(plan, contained_object.lifetime, deletion.step)
-            && reported.insert((
-                contained_object.stack,
-                contained_object.type_name,
-                contained_object.label,
-                contained_object.target,
-            ))
+            && is_lost(plan, lifetime, deletion.step)
+            && reported.insert((stack, type_name, label, target))
         {
             losses.push(Loss { deletion, contained_object, same_scope, relation });
         }
@@ -193,17 +189,12 @@ pub(super) fn answer(plan: &Plan, deletion: &Deletion<'_>, contents: &Contents) 
     // A teardown would stop halfway, unless an earlier step removes the objects. The plugin knows only its own target's.
     let may_empty = |other: &Step| other.target.name != step.target.name && runs_after(plan, step, other);
     let stops_teardown = || plan.kind == OperationKind::Delete && !plan.steps.iter().any(may_empty);
-    if contents.blocks
-        && step.when == Condition::Always
-        && (plan.steps.iter().any(needs_it) || stops_teardown())
-    {
-        found.push(
-            Diagnostic::step_error(step, ErrorCode::UnmanagedContents, message)
-                .hint("move or delete them first"),
-        );
+    let is_blocked = contents.blocks && step.when == Condition::Always;
+    found.push(if is_blocked && (plan.steps.iter().any(needs_it) || stops_teardown()) {
+        Diagnostic::step_error(step, ErrorCode::UnmanagedContents, message).hint("move or delete them first")
     } else {
-        found.push(Diagnostic::step_warning(step, ErrorCode::UnmanagedContents, message));
-    }
+        Diagnostic::step_warning(step, ErrorCode::UnmanagedContents, message)
+    });
     found
 }
 

@@ -44,12 +44,10 @@ pub(super) fn inside(
     // Many contained objects have the same container, which is compared with the deletions only once.
     let mut known: BTreeMap<String, Vec<usize>> = BTreeMap::new();
     let mut inside = Vec::new();
-    for (index, (contained_object, _)) in site
-        .contained_objects
-        .iter()
-        .enumerate()
-        .filter(|(_, (contained_object, _))| contained_object.remains())
-    {
+    for (index, (contained_object, _)) in site.contained_objects.iter().enumerate() {
+        if !contained_object.remains() {
+            continue;
+        }
         let parent_of = |name: &TypeName| catalog.get(name)?.parent().cloned();
         for container in
             containers(contained_object.type_name, |name| property(contained_object, name), parent_of)

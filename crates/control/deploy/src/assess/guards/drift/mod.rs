@@ -28,11 +28,8 @@ pub(super) async fn check(
         if unforced.is_empty() {
             let noun = if overwrites.len() == 1 { "resource" } else { "resources" };
             let message = format!("This plan overwrites the drift of {} {noun}", overwrites.len());
-            assessment.warn([Diagnostic::warning(
-                ErrorCode::DriftedDiagnostic,
-                Path::of(["Force"]),
-                message,
-            )]);
+            let path = Path::of(["Force"]);
+            assessment.warn([Diagnostic::warning(ErrorCode::DriftedDiagnostic, path, message)]);
         } else {
             // What looks like drift may be the work of another operation. A run can wait for that one, and plan again.
             if context.intent == Intent::Run {
