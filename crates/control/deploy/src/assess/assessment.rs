@@ -206,9 +206,7 @@ impl Assessment {
         let mut error = self.refusals.remove(first).error;
         if intent.lists_all_obstacles() {
             // Nobody should be sent for an approval of a plan that is refused.
-            let others =
-                self.refusals.into_iter().filter(|refusal| refusal.kind != RefusalKind::NeedsApproval);
-            error.other_refusals = others.map(|refusal| with_diagnostics(refusal.error)).collect();
+            error.other_refusals = self.into_obstacles().into_iter().map(with_diagnostics).collect();
         }
         Err(error)
     }

@@ -46,22 +46,6 @@ impl LockChecker {
         })
     }
 
-    /// Fails if an operation holds a lock that a plan needs.
-    ///
-    /// # Errors
-    /// `OPERATION_IN_PROGRESS`.
-    pub(crate) async fn ensure_unlocked(
-        &self,
-        principal: &Principal,
-        plan: &Plan,
-        rows: &[Row],
-    ) -> Result<(), ControlError> {
-        match self.blocker(plan, rows).await? {
-            Some(holder) => Err(self.held(principal, &holder).await),
-            None => Ok(()),
-        }
-    }
-
     /// The holder of a lock that a plan needs.
     pub(crate) async fn blocker(
         &self,

@@ -330,12 +330,7 @@ impl AuthorisedCaller {
 
     /// Audits the secrets of other stacks that planning may send to a provider.
     pub async fn audit_secrets(&self) -> Result<(), ControlError> {
-        if self.may_connect() {
-            for record in self.secret_records() {
-                self.authoriser.store.audit(record).await?;
-            }
-        }
-        Ok(())
+        if self.may_connect() { self.audit_lookup().await } else { Ok(()) }
     }
 
     /// One record for each stack whose secrets are read, unless those reads were audited before.
@@ -360,12 +355,8 @@ impl AuthorisedCaller {
 
     /// The audit record of the decision on an action on a stack.
     fn record(&self, action: &str, stack: &str) -> AuditRecord {
-        audit_record(
-            self,
-            &stack_request(action, &self.project, stack),
-            stack,
-            self.authoriser.services.clock.now(),
-        )
+        let request = stack_request(action, &self.project, stack);
+        audit_record(self, &request, stack, self.authoriser.services.clock.now())
     }
 
     /// Finds the permissions that the caller lacks for these effects. Nothing is refused or audited.

@@ -52,20 +52,15 @@ impl Locator {
         Ok(writes)
     }
 
-    /// Stores scope records, each under the id of its target's row, in one transaction.
-    pub(crate) async fn store_scopes(
+    /// Stores the scope record of a target's row.
+    pub(crate) async fn store_scope(
         &self,
-        project: &ProjectId,
-        records: Vec<(RowId, ScopeRecord)>,
+        project: ProjectId,
+        target: RowId,
+        record: ScopeRecord,
     ) -> Result<(), ControlError> {
-        if records.is_empty() {
-            return Ok(());
-        }
-        let project = project.clone();
         let job = Box::new(move |tx: &mut dyn DomainTx| {
-            for (target, record) in &records {
-                record.store(tx, &project, target)?;
-            }
+            record.store(tx, &project, &target)?;
             Ok(Json::Null)
         });
         self.store.domain(None, None, job).await?;

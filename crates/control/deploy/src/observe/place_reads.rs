@@ -85,7 +85,7 @@ impl Observer {
             PlaceFinding::Arrived(arrival) => {
                 // The target has no resources. Lists of unmanaged objects take their place from its record.
                 let record = ScopeRecord::new(arrival.to.map(Scope::new));
-                self.locator.store_scopes(&request.project, vec![(target.id.clone(), record)]).await?;
+                self.locator.store_scope(request.project.clone(), target.id.clone(), record).await?;
                 return Ok(self.engine.discover(request).await);
             }
             PlaceFinding::Redirected { now, .. } => {

@@ -5,6 +5,7 @@
 //! run, the engine makes this check before the call.
 
 use super::managed_elsewhere::stack_alias_advice;
+use super::modules::deletes_or_changes_group;
 use crate::assess::GuardContext;
 use crate::assess::assessment::Assessment;
 use crate::authorise::HIDDEN_RESOURCE;
@@ -54,8 +55,9 @@ pub(super) async fn check(
         name_conflicts = search.find_name_conflicts(&declared).await?;
     }
     let mut found = Diagnostics::default();
-    if search.has_seen_group() {
-        found.extend(assessor.overwritten_in_groups(caller, prepared).await?);
+    // A plain create may overwrite an object of a group.
+    if search.has_seen_group() && !deletes_or_changes_group(plan) {
+        found.extend(assessor.compare_with_groups(caller, prepared).await?);
     }
     // Nothing can be said about a new target whose configuration only the run knows.
     let is_unknown_target = |target: &TargetName| {

@@ -82,7 +82,9 @@ fn allows(consent: &OverwriteConsent, overwrite: &Overwrite) -> bool {
 async fn check_no_concurrent_operation(context: &GuardContext<'_>) -> Result<(), ControlError> {
     let GuardContext { plan, prepared, caller, assessor, .. } = *context;
     let planned: BTreeMap<_, _> = prepared.rows.iter().map(|row| (&row.id, row.generation)).collect();
-    assessor.locks.ensure_unlocked(caller, plan, &prepared.rows).await?;
+    if let Some(holder) = assessor.locks.blocker(plan, &prepared.rows).await? {
+        return Err(assessor.locks.held(caller, &holder).await);
+    }
     for stack in plan.stacks.iter().filter(|stack| !is_target_stack(&stack.id)) {
         let rows = assessor.services.reader.rows(&stack.id).await?;
         if rows.iter().any(|row| planned.get(&row.id).is_some_and(|before| *before != row.generation)) {

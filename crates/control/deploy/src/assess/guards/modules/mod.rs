@@ -11,6 +11,7 @@ mod owners;
 mod safeguards;
 mod unsaved;
 
+pub(super) use owners::deletes_or_changes_group;
 pub use safeguards::{check_declared_protection, prevents_destroy};
 pub use unsaved::ModuleDecisions;
 
@@ -26,7 +27,9 @@ pub(super) async fn check(
 ) -> Result<(), ControlError> {
     let mut found = Diagnostics::default();
     found.extend(safeguards::violations(context.prepared));
-    found.extend(context.assessor.shared_with_groups(context.caller, context.prepared).await?);
+    if deletes_or_changes_group(context.plan) {
+        found.extend(context.assessor.compare_with_groups(context.caller, context.prepared).await?);
+    }
     assessment.report(&found);
     Ok(())
 }

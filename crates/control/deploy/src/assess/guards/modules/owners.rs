@@ -47,35 +47,6 @@ struct Conflict<'t, 'a> {
 }
 
 impl Assessor {
-    /// The errors for objects that one resource deletes while another has or creates them, or has their contents, if
-    /// either is a group.
-    pub(super) async fn shared_with_groups(
-        &self,
-        caller: &AuthorisedCaller,
-        prepared: &PreparedPlan,
-    ) -> Result<Vec<Diagnostic>, ControlError> {
-        if deletes_or_changes_group(&prepared.plan) {
-            self.compare_with_groups(caller, prepared).await
-        } else {
-            Ok(Vec::new())
-        }
-    }
-
-    /// The errors for plain creates that would overwrite an object of a group, unless
-    /// [`shared_with_groups`](Self::shared_with_groups) has looked for them. This reads the rows of all providers, so call it
-    /// only for a project that has a group.
-    pub(in crate::assess::guards) async fn overwritten_in_groups(
-        &self,
-        caller: &AuthorisedCaller,
-        prepared: &PreparedPlan,
-    ) -> Result<Vec<Diagnostic>, ControlError> {
-        if deletes_or_changes_group(&prepared.plan) {
-            Ok(Vec::new())
-        } else {
-            self.compare_with_groups(caller, prepared).await
-        }
-    }
-
     /// Whether a resource of a type that is no group may have an object that a group has too.
     pub(in crate::assess::guards) fn may_have_object_of_group(&self, type_name: &TypeName) -> bool {
         // The abilities of a broken or missing plugin are unknown.
@@ -106,9 +77,11 @@ impl Assessor {
         Ok(Some(stacks))
     }
 
-    /// Has each plugin with groups identify the stored and the planned objects, and reports at most one conflict for
-    /// each step.
-    async fn compare_with_groups(
+    /// The errors for objects that one resource deletes or overwrites while another has or creates them, or has their
+    /// contents, if either is a group. There is at most one for each step.
+    ///
+    /// Each plugin with groups identifies the stored and the planned objects, which takes the rows of all providers.
+    pub(in crate::assess::guards) async fn compare_with_groups(
         &self,
         caller: &AuthorisedCaller,
         prepared: &PreparedPlan,
@@ -237,7 +210,8 @@ impl Assessor {
     }
 }
 
-fn deletes_or_changes_group(plan: &Plan) -> bool {
+/// Whether the guard `modules` compares a plan with groups. Otherwise `name_conflicts` does, if it meets one.
+pub(in crate::assess::guards) fn deletes_or_changes_group(plan: &Plan) -> bool {
     let changes_group = |step: &Step| plan.is_group(&step.type_name) && step.action.has_effect();
     plan.steps.iter().any(changes_group) || !deletes(plan).is_empty()
 }
