@@ -43,10 +43,7 @@ pub(crate) struct UncheckedTargets(BTreeMap<String, Option<Stored>>);
 impl UncheckedTargets {
     /// The write that records them for an operation, if there are any.
     pub(crate) fn write(&self, operation: &OperationId) -> Option<ObjectWrite> {
-        if self.0.is_empty() {
-            return None;
-        }
-        Some(ObjectWrite::Insert(self.new_object(&record_id(operation), None)))
+        (!self.0.is_empty()).then(|| ObjectWrite::Insert(self.new_object(&record_id(operation), None)))
     }
 }
 
@@ -78,11 +75,8 @@ impl HostChecker {
             refusal_to_connect(host, &change, may_connect && is_limited(principal))
         };
         let refused = desired.stacks.iter().find_map(|stack| {
-            let mut labels = stack
-                .resources
-                .iter()
-                .filter(|resource| resource.is_target())
-                .map(|target| target.label.as_str());
+            let targets = stack.resources.iter().filter(|resource| resource.is_target());
+            let mut labels = targets.map(|target| target.label.as_str());
             let refused = labels.find_map(|label| Some((label, refusal(&stack.id, label)?)));
             refused.or_else(|| if is_limited(principal) { find_misused_target(stack) } else { None })
         });
@@ -159,10 +153,8 @@ impl HostChecker {
             let namespace = row.as_target().namespace();
             let mut types =
                 uses.iter().filter(|(target, _)| is_limited(principal) && target.as_str() == label);
-            Some((
-                label,
-                refusal.or_else(|| types.find_map(|(_, type_name)| mismatch(namespace, type_name)))?,
-            ))
+            let refusal = refusal.or_else(|| types.find_map(|(_, type_name)| mismatch(namespace, type_name)));
+            Some((label, refusal?))
         });
         self.refuse_host(principal, Some(project), refused).await
     }
@@ -180,12 +172,8 @@ impl HostChecker {
         let Some(host) = &self.services.host else { return Ok(UncheckedTargets::default()) };
         let project = &plan.project;
         let effects = plan.steps.iter().filter(|step| step.action.has_effect());
-        self.check_host_for_modules(
-            principal,
-            project,
-            effects.map(|step| (&step.type_name, &step.target.name)).collect(),
-        )
-        .await?;
+        let resources = effects.map(|step| (&step.type_name, &step.target.name)).collect();
+        self.check_host_for_modules(principal, project, resources).await?;
         let mut unchecked = BTreeMap::new();
         let mut refused = None;
         for step in plan.steps.iter().filter(|step| step.configures_target()) {

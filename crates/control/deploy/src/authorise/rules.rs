@@ -209,10 +209,8 @@ impl<'a> EffectChecker<'a> {
     }
 
     fn may(self, action: &str, srn_type: &str, name: &str) -> bool {
-        authorise::may(
-            self.principal,
-            &AccessRequest::new(action, self.project, Srn::new(self.project, srn_type, name)),
-        )
+        let srn = Srn::new(self.project, srn_type, name);
+        authorise::may(self.principal, &AccessRequest::new(action, self.project, srn))
     }
 
     /// Whether a policy explicitly denies an action, as opposed to only not allowing it.
@@ -350,12 +348,8 @@ impl<'a> EffectChecker<'a> {
         let action = Purpose::Apply.formation_action(true);
         let mut formations = self.usage.of_formations.iter().flatten().filter(|(_, other)| is_reached(other));
         let (id, _) = formations.find(|(id, _)| !self.may(action, FORMATION_SRN_TYPE, id.as_str()))?;
-        Some(MissingPermission::new(
-            action,
-            FORMATION_SRN_TYPE,
-            id.as_str(),
-            reason("one of that formation's"),
-        ))
+        let reason = reason("one of that formation's");
+        Some(MissingPermission::new(action, FORMATION_SRN_TYPE, id.as_str(), reason))
     }
 
     /// Checks the permission to change a named policy. It is implied for a caller who may act on all of the policy's

@@ -198,11 +198,8 @@ impl<'r> Validation<'r> {
             if self.schema.property(name).is_some_and(|property| !property.hint.write_only && !property.hint.opaque));
         let node = if is_public { source.node(path) } else { None };
         let written = node.and_then(|node| {
-            source
-                .files
-                .get(usize::from(node.span.file))?
-                .text
-                .get(node.span.start as usize..node.span.end as usize)
+            let file = source.files.get(usize::from(node.span.file))?;
+            file.text.get(node.span.start as usize..node.span.end as usize)
         });
         let literal = written.filter(|text| text.parse::<f64>().is_ok() || text.parse::<bool>().is_ok());
         Some(literal.map_or_else(|| "quote it".to_owned(), |text| format!("quote it: \"{text}\"")))

@@ -6,7 +6,7 @@
 use crate::import::{Importer, row_for};
 use crate::shared::secrets::is_secret;
 use formwork_core_model::{
-    Catalog as _, Certainty, Desired, Expr, ExprLeaf, Label, NativeId, Path, ProjectId, ResourceDesired, Row,
+    Catalog as _, Certainty, Desired, Expr, ExprLeaf, Label, NativeId, ProjectId, ResourceDesired, Row,
     RowId, Secret, StackId, TypeName,
 };
 use formwork_engine::{FreshPrivate, ImportAnswers, ImportQuestion, ImportedObject, Share};
@@ -153,12 +153,10 @@ fn question(resource: &ResourceDesired, instance: Option<&Instance>) -> ImportQu
 /// Replaces each `KeepPrevious` value with the imported object's, because no previous value was ever sent.
 fn fill_kept(properties: &mut Expr, declaration: Option<&Secret<formwork_core_model::Json>>) {
     let Some(declaration) = declaration else { return };
-    let Ok(filled) = properties.try_map::<_, std::convert::Infallible>(&mut |path: &Path, leaf| {
-        let filled = match (leaf, path.get(declaration.expose())) {
+    *properties = properties.map_leaves(|path, leaf| {
+        Expr::Leaf(match (leaf, path.get(declaration.expose())) {
             (ExprLeaf::KeepPrevious, Some(own)) => ExprLeaf::Secret(Secret::new(own.clone())),
             _ => leaf.clone(),
-        };
-        Ok(Some(Expr::Leaf(filled)))
+        })
     });
-    *properties = filled.unwrap_or_else(Expr::empty_object);
 }

@@ -148,11 +148,15 @@ impl Importer {
             }
             let placeholders: Vec<Row> =
                 to_read.iter().map(|(id, wanted)| self.placeholder(id, wanted)).collect();
-            for (id, observation) in self
-                .observer
-                .observe_into(caller, &desired.project, placeholders, &targets, Share::Whole, fresh)
-                .await?
-            {
+            let reading = self.observer.observe_into(
+                caller,
+                &desired.project,
+                placeholders,
+                &targets,
+                Share::Whole,
+                fresh,
+            );
+            for (id, observation) in reading.await? {
                 let Some(wanted) = to_read.get(&id) else { continue };
                 let import = match observation {
                     Observation::Present { properties, at, .. } => {
@@ -222,11 +226,8 @@ impl Importer {
         } else {
             ("formation", None)
         };
-        Ok(Some(format!(
-            "is owned by {kind} `{}`, as `{}`",
-            label.unwrap_or(owner.stack.as_str()),
-            owner.label
-        )))
+        let stack = label.unwrap_or(owner.stack.as_str());
+        Ok(Some(format!("is owned by {kind} `{stack}`, as `{}`", owner.label)))
     }
 
     /// The shared targets of the project that a stack also declares, with the same name and configuration.

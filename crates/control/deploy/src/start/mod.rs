@@ -16,6 +16,7 @@ use crate::locate::Locator;
 use crate::prepare::PreparedPlan;
 use crate::shared::request::Intent;
 use crate::shared::restore::RestoreNote;
+use crate::shared::secrets::former_secrets;
 use crate::shared::versions::VersionKeeper;
 use crate::start::read_log::Beginning;
 use formwork_core_model::group::is_state_only;
@@ -183,11 +184,7 @@ impl Starter {
         }
         // Records that later permission checks, discovery and the run itself depend on.
         records.extend(target_owner_writes(&plan, caller));
-        records.extend(crate::shared::secrets::former_secrets::writes(
-            &plan,
-            &rows,
-            self.services.catalog.hints(),
-        ));
+        records.extend(former_secrets::writes(&plan, &rows, self.services.catalog.hints()));
         records.extend(caller.guest_writes(&plan, &rows).await?);
         records.extend(caller.reach_write(&operation.id, &plan).await?);
         records.extend(facts.unchecked_targets.write(&operation.id));

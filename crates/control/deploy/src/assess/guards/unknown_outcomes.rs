@@ -39,11 +39,7 @@ pub(super) async fn check(
     for refusal in modules.refusals {
         // A plan file gets its decisions only when it is applied.
         if prepared.takes_decisions_later {
-            assessment.warn_before_start(Diagnostic::warning(
-                ErrorCode::OutcomeUnknownDiagnostic,
-                Path::root(),
-                refusal.message,
-            ));
+            assessment.warn_before_start(warning(refusal.message));
         } else {
             assessment.refuse(RefusalKind::Blocked, refusal);
         }
@@ -51,6 +47,10 @@ pub(super) async fn check(
     assessment.facts.decided_steps = decided;
     assessment.facts.decided_objects = modules.decided;
     Ok(())
+}
+
+fn warning(message: String) -> Diagnostic {
+    Diagnostic::warning(ErrorCode::OutcomeUnknownDiagnostic, Path::root(), message)
 }
 
 /// The steps that resolve a create of unknown outcome, with their rows.
@@ -75,9 +75,7 @@ fn report_undecided(context: &GuardContext<'_>, step: &Step, row: &Row, assessme
     );
     let declared =
         plan.steps.iter().filter(|other| other.row == step.row).find_map(|other| other.place.clone());
-    assessment.warn_before_start(
-        Diagnostic::warning(ErrorCode::OutcomeUnknownDiagnostic, Path::root(), message).at(declared),
-    );
+    assessment.warn_before_start(warning(message).at(declared));
     if is_stuck && !context.prepared.takes_decisions_later {
         let message = format!("`{name}` needs a decision: pass {flags}.");
         let meta =

@@ -193,13 +193,8 @@ impl NameCheck<'_> {
             with_level(undecided(Path::root(), message), false)
                 .hint("read a property of that type too, or give it a rule of its own")
         };
-        self.settings
-            .types
-            .iter()
-            .filter(|pattern| !pattern.contains('*'))
-            .filter(is_unread)
-            .map(warning)
-            .collect()
+        let named = self.settings.types.iter().filter(|pattern| !pattern.contains('*'));
+        named.filter(is_unread).map(warning).collect()
     }
 }
 

@@ -43,11 +43,8 @@ impl RuleInputs<'_> {
             let subject = finding.change.and_then(|index| self.subjects.get(index));
             let found = diagnostic(name, settings, &finding.kind, subject);
             let Some(subject) = subject else { return found };
-            found.about(Subject::from_step(subject.step)).at(place(
-                subject,
-                finding.path.as_deref(),
-                self.notes,
-            ))
+            let declared = place(subject, finding.path.as_deref(), self.notes);
+            found.about(Subject::from_step(subject.step)).at(declared)
         };
         // An import and the update that follows it have the same declaration.
         let mut seen = HashSet::new();

@@ -104,11 +104,8 @@ fn patch(plan: &Plan, step: &Step, object: Option<&Object>, observed: Option<&St
         }
         patch.retain(|operation| {
             let after = operation.after.as_ref().and_then(Planned::comparable);
-            !operation
-                .before
-                .as_ref()
-                .zip(after)
-                .is_some_and(|(before, after)| same(&before.comparable(), &after))
+            let sides = operation.before.as_ref().zip(after);
+            sides.is_none_or(|(before, after)| !same(&before.comparable(), &after))
         });
     }
     patch

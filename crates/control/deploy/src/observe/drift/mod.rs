@@ -23,7 +23,6 @@ use formwork_planner::{
 use formwork_secret::MIN_SECRET_BYTES;
 use formwork_services::services::Services;
 use std::borrow::Cow;
-use std::convert::Infallible;
 use std::sync::Arc;
 use undeclared::{recorded_changes, reverted_drift, shown_changes};
 
@@ -256,15 +255,14 @@ pub fn recorded_drift(services: &Services, row: &Row) -> Option<ResourceDrift> {
 /// take the digest for a secret that reads leave out, and find no drift.
 pub fn last_synced(services: &Services, object: &Object) -> Option<Stored> {
     let (seen, _) = object.observed.as_ref()?;
-    let Ok(masked) = seen.try_map::<_, Infallible>(&mut |path, leaf| {
+    Some(seen.map_leaves(|path, leaf| {
         let is_changed = match object.echo.at(path) {
             Some(Stored::Plain(applied)) => leaf.digest() != Some(digest_of(&services.key, &applied)),
             Some(_) => false,
             None => !matches!(path.segments().first(), Some(Segment::Key(name)) if name.starts_with('$')),
         };
-        Ok(Some(if is_changed { Stored::Plain(mask()) } else { Stored::Leaf(leaf.clone()) }))
-    });
-    masked
+        if is_changed { Stored::Plain(mask()) } else { Stored::Leaf(leaf.clone()) }
+    }))
 }
 
 /// Like [`recorded_drift`], and also for a deleted object.

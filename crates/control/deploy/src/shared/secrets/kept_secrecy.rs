@@ -3,7 +3,7 @@
 
 use formwork_core_model::{
     Catalog, Desired, Digest, Expr, ExprLeaf, InstanceKey, Json, Part, Path, Ref, RefTarget, Row, Secret,
-    Segment, Stored, StoredLeaf, digest_of,
+    Stored, StoredLeaf, digest_of,
 };
 use formwork_planner::{referred_value, secret_paths};
 use formwork_secret::MIN_SECRET_BYTES;
@@ -133,10 +133,8 @@ pub fn rewritten(value: &Expr, path: &Path, replace: &mut dyn FnMut(&Path, &Expr
                 .collect(),
         );
     }
-    if !matches!(value, Expr::Array(_) | Expr::Plain(Json::Array(_))) {
-        return value.clone();
-    }
-    let items =
-        (0..).map_while(|at| Some(rewritten(&value.child(&Segment::Index(at))?, &path.index(at), replace)));
-    Expr::array(items.collect())
+    let Some(items) = value.items() else { return value.clone() };
+    Expr::array(
+        items.iter().enumerate().map(|(at, item)| rewritten(item, &path.index(at), replace)).collect(),
+    )
 }

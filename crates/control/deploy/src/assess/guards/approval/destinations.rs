@@ -143,12 +143,9 @@ impl<'a> Destinations<'a> {
     /// Whether asking plugins for scopes is of use: some guarded place has a scope to compare with. A state edit
     /// connects to no target, so it asks none.
     fn needs_scopes(&self) -> bool {
+        let mut places = self.inventory.places.iter().map(|guarded| &guarded.target.place);
         self.context.prepared.state_edit.is_none()
-            && self
-                .inventory
-                .places
-                .iter()
-                .any(|guarded| distinguishing_scope(&guarded.target.place).is_some())
+            && places.any(|place| distinguishing_scope(place).is_some())
     }
 
     /// A target as a step configures it; `None` if that depends on an object which does not exist yet.

@@ -43,13 +43,8 @@ fn calls(prepared: &PreparedPlan) -> impl Iterator<Item = ModuleCall<'_>> {
             GroupChanges::from_step(plan, step).iter().flat_map(GroupChanges::deleted).collect();
         let requested = prepared.attachments.requested.get(&step.id);
         let is_requested = requested.is_some_and(|flags| flags.destroy || !flags.replace.is_empty());
-        (!all.is_empty() || !deleted.is_empty()).then_some(ModuleCall {
-            step,
-            object,
-            deleted,
-            all,
-            is_requested,
-        })
+        let deletes_any = !all.is_empty() || !deleted.is_empty();
+        deletes_any.then_some(ModuleCall { step, object, deleted, all, is_requested })
     })
 }
 
