@@ -330,7 +330,12 @@ impl AuthorisedCaller {
 
     /// Audits the secrets of other stacks that planning may send to a provider.
     pub async fn audit_secrets(&self) -> Result<(), ControlError> {
-        if self.may_connect() { self.audit_lookup().await } else { Ok(()) }
+        if self.may_connect() {
+            for record in self.secret_records() {
+                self.authoriser.store.audit(record).await?;
+            }
+        }
+        Ok(())
     }
 
     /// One record for each stack whose secrets are read, unless those reads were audited before.
