@@ -49,7 +49,7 @@ pub(crate) fn report(headers: &HeaderMap) -> Option<ClientReport> {
 /// It is malformed. Ignoring it would make the request cover every environment.
 pub(crate) fn environment_selection(headers: &HeaderMap) -> Result<Option<EnvironmentSelection>, ApiFailure> {
     let Some(header) = headers.get(ENVIRONMENT_HEADER) else { return Ok(None) };
-    let selection = header.to_str().ok().and_then(parse).ok_or_else(|| {
+    let selection = header.to_str().ok().and_then(parse_selection).ok_or_else(|| {
         ApiFailure::validation(format!(
             "The header `{ENVIRONMENT_HEADER}` must be a query such as `project=shop&environment=dev`"
         ))

@@ -101,7 +101,8 @@ pub(super) fn mark_for_removal(
     catalog: &TypeCatalog,
 ) -> Result<(), ControlError> {
     let mut found = Diagnostics::default();
-    for (resource, row) in desired.resources_mut().zip(&earlier.rows) {
+    let resources = desired.stacks.iter_mut().flat_map(|stack| &mut stack.resources);
+    for (resource, row) in resources.zip(&earlier.rows) {
         let Some(row) = row else { continue };
         let Omitted { dropped, staying } = omitted(resource, earlier, row, catalog);
         // Full ownership removes every omitted property, so it is safe only if none must stay.

@@ -14,8 +14,8 @@ use formwork_deploy::locate::scopes::{Location, Scopes};
 use formwork_deploy::shared::provisional_rows::{provisional_row, provisional_target_row};
 use formwork_engine::{ImportQuestion, ImportedObject};
 use formwork_forma_model::extract::{
-    FoundResource, FoundStack, FoundTarget, Linkable, Linker, Loss, Observed, SecretsAs, Split,
-    TerraformInstance, Unfollowed,
+    FoundResource, FoundStack, FoundTarget, Linkable, Linker, Loss, SecretsAs, Split, TerraformInstance,
+    Unfollowed,
 };
 use formwork_forma_model::stack_id;
 use formwork_forma_model::versions::SchemaLocation;

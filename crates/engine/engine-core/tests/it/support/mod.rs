@@ -435,7 +435,7 @@ impl Run {
     fn act(&mut self, act: Act) {
         match act {
             Act::RequestPermit(PermitRequest { step, kind, .. }) => {
-                self.later(0, Input::PermitGranted { step, kind })
+                self.later(0, Input::PermitGranted { step, kind });
             }
             Act::Call(call) => {
                 self.calls.insert(call.id);
