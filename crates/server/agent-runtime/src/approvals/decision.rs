@@ -172,7 +172,7 @@ fn pass_on(tx: &mut Tx<'_>, record: &Record) -> Result<()> {
         | ApprovalSubject::Node { orchestration_run_id: run, .. } => {
             crate::jobs::wake_run(tx, &record.project, run, approval.status == Status::Approved)
         }
-        ApprovalSubject::TaskTransition { .. } => crate::jobs::tasks::pass_on(tx, &record.id, &approval),
+        ApprovalSubject::TaskTransition { .. } => crate::jobs::tasks::decided(tx, &record.id, &approval),
     }
 }
 
