@@ -134,9 +134,9 @@ impl Runner {
                 opinion.changes.extend(resolved.stored.code_change(&module, &declared, &self.0.providers));
             }
             // An operation has the reads already.
-            opinion
-                .changes
-                .extend(planned.reads.as_ref().map(|reads| for_host(READS, serde_json::json!(reads))));
+            if let Some(reads) = &planned.reads {
+                opinion.changes.push(for_host(READS, serde_json::json!(reads)));
+            }
         }
         if request.native_id.is_some() && !is_idle && context.operation.is_none() {
             opinion.changes.extend(secret_outputs(&resolved.stored, &planned));

@@ -141,10 +141,10 @@ pub(super) fn fire(
         let event = json!({ "resource_type": name, "resource_id": id, "data": data });
         rewrite(tx, env, &firing, |document| {
             let members = [(MINUTE, json!(minute)), ("causes", json!(chain)), ("event", event)];
-            let copy = (name == "generation").then(|| (COPY_OF.to_owned(), id.clone()));
-            document
-                .system
-                .extend(members.map(|(name, value)| (name.to_owned(), value)).into_iter().chain(copy));
+            document.system.extend(members.map(|(name, value)| (name.to_owned(), value)));
+            if name == "generation" {
+                document.system.insert(COPY_OF.to_owned(), id.clone());
+            }
         })?;
         return queue::push(tx, Kind::Firing, &firing.id);
     };

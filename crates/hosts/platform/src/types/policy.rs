@@ -55,12 +55,11 @@ impl PlatformType for Policy {
             ],
             srn_type: "policy",
             dependents: &DEPENDENTS,
-    // The document cannot be secret.
-        // Authorisation reads it without decrypting.
-non_secret_properties: &["document"],
-    // A policy belongs to no project.
-scope: Scope::Global,
-..Definition::usual(&ROUTE)
+            // Authorisation reads the document without decrypting.
+            non_secret_properties: &["document"],
+            // A policy belongs to no project.
+            scope: Scope::Global,
+            ..Definition::usual(&ROUTE)
         }
     }
 

@@ -76,11 +76,10 @@ impl PlatformType for Quota {
                     .into(),
             },
             srn_type: "quota",
-    // The read-only fields that REST responses add to the properties.
-extra_fields: &EXTRAS,
-    // The parts of the unique key, and the limit, cannot be secret.
-non_secret_properties: &["scope", "scope_ref", "metric", "window", "limit"],
-..Definition::usual(&ROUTE)
+            extra_fields: &EXTRAS,
+            // The parts of the unique key, and the limit, cannot be secret.
+            non_secret_properties: &["scope", "scope_ref", "metric", "window", "limit"],
+            ..Definition::usual(&ROUTE)
         }
     }
 

@@ -69,7 +69,7 @@ impl PlatformType for Trigger {
             extra_fields: &EXTRAS,
             // These cannot be given as secret values, so they are never stored encrypted.
             non_secret_properties: &["name", "type", "target_type", "target_id", "cron"],
-            // Removes the deleted trigger's schedule from the work queue.
+            // Its schedule is in the work queue.
             is_queued: true,
             ..Definition::usual(&ROUTE)
         }

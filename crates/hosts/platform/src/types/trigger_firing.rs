@@ -72,7 +72,6 @@ impl PlatformType for TriggerFiring {
             extra_fields: &EXTRAS,
             // Access policies address a firing by the resource name (SRN) of its trigger.
             srn_parent: Some("trigger_id"),
-            // Removes the deleted firing from the work queue.
             is_queued: true,
             ..Definition::usual(&ROUTE)
         }

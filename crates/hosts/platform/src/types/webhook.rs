@@ -75,7 +75,7 @@ impl PlatformType for Webhook {
             extra_fields: &EXTRAS,
             // Adds `active` and `policy_id`, which the REST API accepts and templates cannot declare.
             rest_properties: vec![("active", active), ("policy_id", policy.nullable().refers_to("policy"))],
-            // Removes the deleted webhook's audit feed from the work queue.
+            // Its audit feed is in the work queue.
             is_queued: true,
             ..Definition::usual(&ROUTE)
         }

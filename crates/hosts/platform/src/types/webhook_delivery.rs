@@ -54,7 +54,6 @@ impl PlatformType for WebhookDelivery {
             srn_parent: Some("webhook_id"),
             // Lists begin with the latest delivery.
             newest_first: true,
-            // Removes the deleted delivery from the work queue.
             is_queued: true,
             system_filters: &[queued::STATUS],
             ..Definition::usual(&ROUTE)

@@ -93,7 +93,6 @@ impl PlatformType for EvalRun {
             extra_fields: &EXTRAS,
             // Access policies address a run by the resource name (SRN) of its eval.
             srn_parent: Some("eval_id"),
-            // Removes the deleted run from the work queue.
             is_queued: true,
             system_filters: &[queued::STATUS],
             ..Definition::usual(&ROUTE)

@@ -69,7 +69,6 @@ impl PlatformType for Orchestration {
             ],
             srn_type: "orchestration",
             dependents: &DEPENDENTS,
-            // The API error code for an id that does not exist.
             not_found_code: ErrorCode::OrchestrationNotFound,
             // Each change to an orchestration is recorded as a version.
             versions: Some(&version::ORCHESTRATION),

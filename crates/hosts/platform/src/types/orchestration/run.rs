@@ -79,9 +79,7 @@ impl PlatformType for OrchestrationRun {
             extra_fields: &EXTRAS,
             // Access policies address a run by the resource name (SRN) of its orchestration.
             srn_parent: Some("orchestration_id"),
-            // The API error code for an id that does not exist.
             not_found_code: ErrorCode::OrchestrationRunNotFound,
-            // Removes the deleted run from the work queue.
             is_queued: true,
             system_filters: &[queued::STATUS],
             ..Definition::usual(&ROUTE)

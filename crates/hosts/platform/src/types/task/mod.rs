@@ -103,7 +103,6 @@ impl PlatformType for Task {
             srn_type: "task",
             dependents: &DEPENDENTS,
             extra_fields: &EXTRAS,
-            // The API error code for an id that does not exist.
             not_found_code: ErrorCode::TaskNotFound,
             system_filters: &[STATE, STATUS],
             ..Definition::usual(&ROUTE)

@@ -71,7 +71,6 @@ impl PlatformType for Workflow {
             extra_fields: &EXTRAS,
             // The name is a unique key, so it cannot be secret.
             non_secret_properties: &["name"],
-            // The API error code for an id that does not exist.
             not_found_code: ErrorCode::WorkflowNotFound,
             // Each change to a workflow is recorded as a version.
             versions: Some(&version::WORKFLOW),
