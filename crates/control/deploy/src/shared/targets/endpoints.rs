@@ -2,7 +2,7 @@
 
 use super::adjustment::only_adjusts;
 use super::replacement::changed_keys;
-use super::{visible_target, with_stacks};
+use super::visible_target;
 use crate::shared::provisional_rows::provisional_target_row;
 use formwork_core_model::reserved::CONFINED;
 use formwork_core_model::target::CONFIG;
@@ -62,7 +62,13 @@ impl<'a> Endpoints<'a> {
         stack: &StackId,
         name: &str,
     ) -> Option<(&'a StackId, &'a ResourceDesired)> {
-        let mut resources = with_stacks(self.desired).filter(|(id, _)| *id == stack || is_target_stack(id));
+        let stacks = self
+            .desired
+            .stacks
+            .iter()
+            .filter(|declared| declared.id == *stack || is_target_stack(&declared.id));
+        let mut resources = stacks
+            .flat_map(|declared| declared.resources.iter().map(move |resource| (&declared.id, resource)));
         resources.find(|(_, resource)| resource.is_target() && resource.label.as_str() == name)
     }
 
