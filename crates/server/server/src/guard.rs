@@ -60,7 +60,8 @@ pub(crate) async fn authenticate(
     if let Some(mut caller) = caller.transpose()? {
         choose_default_project(&app, &mut caller.0, request.uri()).await?;
         caller.0.via.report = crate::client_headers::report(request.headers()).map(Into::into);
-        caller.0.via.selection = crate::client_headers::environment_selection(request.headers())?.map(Into::into);
+        caller.0.via.selection =
+            crate::client_headers::environment_selection(request.headers())?.map(Into::into);
         if !crate::progress::is_poll(&request) {
             for extension in app.options.extensions.iter() {
                 extension.admit(&caller.0).await?;
