@@ -30,7 +30,7 @@ pub(super) async fn run(session: &Session, command: &Access) -> Result<Exit, Com
         }
         Access::CreateServiceAccount(arguments) => {
             let body = Body::default()
-                .with("name", Some(&arguments.name))
+                .with("name", Some(arguments.name.as_str()))
                 .with("role", Some(arguments.role.as_str()));
             create(session, "/service-accounts", body).await
         }
@@ -45,7 +45,7 @@ pub(super) async fn run(session: &Session, command: &Access) -> Result<Exit, Com
         Access::ListIdentityProviders(page) => list(session, IDENTITY_PROVIDERS, page).await,
         Access::CreateIdentityProvider(arguments) => {
             let body = Body::default()
-                .with("name", Some(&arguments.name))
+                .with("name", Some(arguments.name.as_str()))
                 .with("issuer", Some(arguments.issuer.as_str()))
                 .with("id_claim", arguments.id_claim.as_deref());
             create(session, IDENTITY_PROVIDERS, with_client(body, &arguments.client)?).await
@@ -60,7 +60,7 @@ pub(super) async fn run(session: &Session, command: &Access) -> Result<Exit, Com
         Access::ListSignOnRules(page) => list(session, SIGN_ON_RULES, page).await,
         Access::CreateSignOnRule(arguments) => {
             let body = Body::default()
-                .with("name", Some(&arguments.name))
+                .with("name", Some(arguments.name.as_str()))
                 .with("provider_id", Some(arguments.provider_id.as_str()))
                 .with("conditions", Some(json_flag("--conditions", &arguments.conditions)?));
             create(session, SIGN_ON_RULES, with_grant(body, &arguments.grant)).await

@@ -1,7 +1,7 @@
 //! The generated commands that create, list, get, update and delete objects of the built-in platform types.
 
 use super::answer::read_json;
-use super::basics::{borrowed, show};
+use super::basics::show;
 use crate::args::{ResourceAction, ResourceCall, asks_for_whole_history, called_as_soat};
 use crate::error::CommandError;
 use crate::exit::Exit;
@@ -27,9 +27,12 @@ pub(crate) async fn run(session: &Session, mut call: ResourceCall) -> Result<Exi
             let whole = format!("{}/transitions", path.trim_end_matches("/history"));
             show(session, HttpMethod::Get, &whole, &[], None).await
         }
-        ResourceAction::List { query } => show(session, HttpMethod::Get, path, &borrowed(&query), None).await,
+        ResourceAction::List { query } => {
+            let query: Vec<_> = query.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect();
+            show(session, HttpMethod::Get, path, &query, None).await
+        }
         ResourceAction::Related { id, path, query } => {
-            let query = borrowed(&query);
+            let query: Vec<_> = query.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect();
             let path = format!("{}/{path}", item(&id));
             // Under the compatible program name `soat`, scripts expect each message to have a `document_id`.
             if called_as_soat() && call.route.type_name == "conversation" {

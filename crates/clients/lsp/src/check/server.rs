@@ -5,7 +5,7 @@
 //! the data directory is not locked in between.
 
 use super::live::Stacks;
-use super::{Check, Finding, with_causes};
+use super::{Check, Finding};
 use formwork_api::view::decode;
 use formwork_api::{
     Client, ClientError, Detail, GraphForma, HttpMethod, LastSync, ResourceDiff, SourcePlace, StateEntry,
@@ -15,6 +15,7 @@ use formwork_client::error::{ProjectError, SessionError};
 use formwork_client::forma::AppliedStack;
 use formwork_client::reads;
 use formwork_client::session::{Need, Session};
+use formwork_core_model::wording::with_all_causes;
 use formwork_core_model::{Diagnostic, ErrorCode, Path, SourceRange};
 use formwork_forma::{Forma, wire};
 use gen_lsp_types::DiagnosticSeverity;
@@ -67,7 +68,7 @@ impl Drop for Connection {
 
 /// The message for a session that cannot be opened, with a hint for editors where there is one.
 fn session_failure(error: &SessionError) -> String {
-    let reason = with_causes(error);
+    let reason = with_all_causes(error);
     if matches!(error, SessionError::Project(ProjectError::SeveralProfiles { .. })) {
         return format!(
             "{reason}\nhint: set `FORMWORK_PROFILE` for the editor, or pass `--profile` to `formwork lsp`"
@@ -82,7 +83,7 @@ fn request_failure(error: &ClientError) -> String {
     if missing == ["project_id"] {
         return "no tenant is chosen\nhint: put the tenant's id in the setting `projectId`".to_owned();
     }
-    with_causes(error)
+    with_all_causes(error)
 }
 
 /// Whether an error may only mean that a plugin is missing or unusable on this machine.
@@ -259,7 +260,7 @@ impl Check<'_> {
         match reads::get(client, path, &[], self.job.settings.project_id.as_deref()).await {
             Ok(listed) => Ok(listed),
             Err(ClientError::Api(error)) if error.status == 403 => Ok(Vec::new()),
-            Err(error) => Err(with_causes(&error)),
+            Err(error) => Err(with_all_causes(&error)),
         }
     }
 }
