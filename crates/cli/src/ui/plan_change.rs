@@ -1,4 +1,4 @@
-//! What a plan shows of one change: its action, properties, settings and causes.
+//! The lines of one change in a plan: its action, properties, settings and causes.
 
 use super::condensed::{self, FieldDifference};
 use super::plan_summary::{self, listed_action};

@@ -32,7 +32,7 @@ pub(super) fn publishes(type_name: &TypeName, metadata: &Metadata, catalog: &Typ
     declared.unwrap_or_else(|| catalog.hints().stores_secrets(type_name))
 }
 
-/// What `holdsOnlySecret` says of a resource's own object, or of the one at an address in it.
+/// The declared `holdsOnlySecret` of a resource's own object, or of the one at an address in it.
 fn declared_secret_only(metadata: &Metadata, address: Option<&str>) -> Option<bool> {
     Annotations::from_metadata(metadata).holds_only_secret?.includes(address)
 }
