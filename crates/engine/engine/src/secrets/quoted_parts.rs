@@ -166,7 +166,9 @@ fn percent_decoded(text: &str) -> String {
     let mut pieces = text.split('%');
     let mut bytes = Vec::from(pieces.next().unwrap_or_default());
     for piece in pieces {
-        if let Some(byte) = piece.get(..2).and_then(|digits| u8::from_str_radix(digits, 16).ok()) {
+        // `from_str_radix` accepts a sign, which no escape has.
+        let digits = piece.get(..2).filter(|digits| !digits.starts_with('+'));
+        if let Some(byte) = digits.and_then(|digits| u8::from_str_radix(digits, 16).ok()) {
             bytes.push(byte);
             bytes.extend(piece.bytes().skip(2));
         } else {
@@ -280,6 +282,13 @@ mod tests {
         ] {
             assert_eq!(redacted(secret, message), shown);
         }
+    }
+
+    #[test]
+    fn a_percent_sign_before_a_plus_is_no_escape() {
+        assert_eq!(percent_decoded("%40%+A%2B"), "@%+A+");
+        let shown = redacted("https://app:p%40%+A%21w0rd@db", "bad password p@%+A!w0rd");
+        assert_eq!(shown, "bad password (secret)");
     }
 
     #[test]
