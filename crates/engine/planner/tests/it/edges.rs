@@ -62,6 +62,20 @@ fn what_refers_to_another_is_deleted_first() {
 }
 
 #[test]
+fn the_cleanup_of_an_adopted_object_waits_for_what_names_it() {
+    let plan = plan(json!({"about": "", "kind": "update", "ownership": "full",
+        "resources": [{"label": "net", "type": "custom", "import": "net-9", "properties": {"name": "new"}}],
+        "rows": [
+            {"label": "net", "type": "custom", "status": "deleted"},
+            {"label": "app", "native_id": "app-1", "sent": {"value": "net-9"}, "references": ["net"]},
+        ],
+        "importable": {"net-9": {"name": "old"}},
+    }));
+    let cleanup = &plan.steps[find(&plan, "cleanup net").index()];
+    assert!(cleanup.after_steps.contains(&find(&plan, "delete app")), "{:?}", plan.steps);
+}
+
+#[test]
 fn what_is_reached_through_another_is_deleted_after_it() {
     for properties in [
         json!({"through": {"$resolved": ["doc", "doc-1"]}}),

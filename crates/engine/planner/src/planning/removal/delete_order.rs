@@ -4,7 +4,7 @@
 //!
 //! The steps of a stack run in waves: writes, then deletes, then the cleanups of deposed objects.
 
-use super::{CLEANUPS, RemovalPlanner, deposed_id};
+use super::{CLEANUPS, RemovalPlanner};
 use crate::graph::{Csr, components, narrow, topological_order};
 use crate::planning::draft::CleanupDraft;
 use crate::planning::edges::reached_through;
@@ -119,10 +119,10 @@ impl<'a> RemovalPlanner<'_, '_, 'a> {
                 }
                 let is_named = match &removals[*other] {
                     Removal::Row(_) => true,
-                    Removal::Object(cleanup) => deposed_id(cleanup, rows).is_some_and(|id| {
+                    Removal::Object(cleanup) => {
                         let sent = sent.get_or_insert_with(|| sent_by(&rows[*referrer]));
-                        sent.iter().any(|sent| mentions(sent, id.as_str()))
-                    }),
+                        sent.iter().any(|sent| mentions(sent, cleanup.object.native_id.as_str()))
+                    }
                 };
                 if is_named {
                     before[*other].push(at);
@@ -185,7 +185,7 @@ fn order_by_sent_ids(removals: &[Removal<'_>], rows: &[Row], before: &mut [Vec<u
     for (at, one) in removals.iter().enumerate() {
         let id = match one {
             Removal::Row(row) => rows[*row].current.as_ref().map(|object| &object.native_id),
-            Removal::Object(cleanup) => deposed_id(cleanup, rows),
+            Removal::Object(cleanup) => Some(&cleanup.object.native_id),
         };
         if let Some(id) = id {
             of_id.entry(id.as_str()).or_default().push(at);

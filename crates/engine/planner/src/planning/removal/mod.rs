@@ -12,8 +12,8 @@ use crate::planning::cause::declaration_place;
 use crate::planning::draft::{CleanupDraft, row_step};
 use formwork_core_model::generator::is_generator;
 use formwork_core_model::{
-    Action, Cause, CauseLink, Condition, DeletionPolicy, Diagnostic, Diagnostics, ErrorCode, Guard, NativeId,
-    Object, OpenIntent, OperationKind, Patch, Path, Row, Step, StepId, Subject, TargetRev, TypeName,
+    Action, Cause, CauseLink, Condition, DeletionPolicy, Diagnostic, Diagnostics, ErrorCode, Guard, Object,
+    OpenIntent, OperationKind, Patch, Path, Row, Step, StepId, Subject, TargetRev, TypeName,
 };
 use rustc_hash::FxHashMap;
 
@@ -265,10 +265,3 @@ impl RemovalPlanner<'_, '_, '_> {
 const DELETES: u32 = 1;
 /// The wave of cleanups. It follows all deletes, except those of objects that a deposed object refers to.
 const CLEANUPS: u32 = 2;
-
-/// The id of the object that a cleanup deletes. If an update only may replace the object, it is the row's
-/// current one.
-fn deposed_id<'a>(cleanup: &'a CleanupDraft<'_>, rows: &'a [Row]) -> Option<&'a NativeId> {
-    let current = || rows[cleanup.row].current.as_ref().map(|object| &object.native_id);
-    cleanup.native_id.as_ref().or_else(current)
-}
