@@ -30,6 +30,7 @@ use crate::depth::DEPTH;
 use crate::route::Route;
 use crate::{Caller, Code, Error, Record, Result, Runtime, StoredCaller, Tx, generation};
 use formwork_model::{InstanceKey, Json, ProjectId};
+use formwork_platform::records::PURGED;
 use formwork_server::Shutdown;
 use serde::Deserialize;
 use serde_json::json;
@@ -160,6 +161,11 @@ fn ensure_needs_no_client(outcome: &generation::Outcome) -> Result<()> {
     }
     let message = "The agent called a client tool, which background work cannot answer. Remove the tool from the agent.";
     Err(Error::new(Code::GenerationRequiresAction, message).with("generation_id", &*outcome.generation_id))
+}
+
+/// Whether a generation must hold no content. Check it when you store a copy: an earlier purge found none to clear.
+fn is_purged(tx: &mut Tx<'_>, project: &ProjectId, generation: &str) -> Result<bool> {
+    Ok(tx.find(project, "generation", generation)?.is_some_and(|found| !found.system(PURGED).is_null()))
 }
 
 /// A reference to one of the platform's schemas in the OpenAPI document.

@@ -9,14 +9,14 @@ pub(super) use record::EvalRunFacts;
 
 use super::lease::Lease;
 use super::worker::wait_for_work;
-use super::{derived_id, one_deeper, schema, set, starter};
+use super::{derived_id, is_purged, one_deeper, schema, set, starter};
 use crate::events::emit_about;
 use crate::route::{Call, Reply, Route};
 use crate::{Caller, Code, Error, Permit, Record, Result, Runtime};
 use formwork_http::Method;
 use formwork_model::{Json, Secret};
 use formwork_platform::TraceContentMode;
-use formwork_platform::records::{PURGED, iso};
+use formwork_platform::records::iso;
 use formwork_platform::work::queue::{self, Kind};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use item::RunContext;
@@ -204,10 +204,8 @@ async fn score_item(runtime: &Runtime, lease: &Lease, setting: &RunContext, item
             let EvalRunFacts { caller, started_at, completed_count, errored_count, .. } =
                 run.system_part()?;
             let starter = caller.ok_or_else(|| Error::internal("a claimed eval run has no caller"))?;
-            // A purge during the scoring found no result to clear.
             if let Some(generation) = &result.generation_id
-                && let Some(generation) = tx.find(&run.project, "generation", generation)?
-                && !generation.system(PURGED).is_null()
+                && is_purged(tx, &run.project, generation)?
             {
                 result.output = None;
                 for score in &mut result.scores {

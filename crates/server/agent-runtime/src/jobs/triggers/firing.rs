@@ -8,7 +8,7 @@ use crate::generation::{self, Request};
 use crate::jobs::lease::Lease;
 use crate::jobs::limits::abridged;
 use crate::jobs::worker::wait_for_work;
-use crate::jobs::{ask, authorise_work, call_tool, derived_id, evals, runs};
+use crate::jobs::{ask, authorise_work, call_tool, derived_id, evals, is_purged, runs};
 use crate::tools::Invocation;
 use crate::{Caller, Code, Error, Lineage, Record, Result, Runtime, StoredCaller, egress, usage};
 use formwork_model::{ActorId, ErrorCode, Json, Path, ProjectId, Secret};
@@ -114,7 +114,7 @@ pub(in crate::jobs) async fn carry_out(runtime: &Runtime, lease: &Lease) -> Resu
             system.entry("started_at").or_insert(json!(now));
         })
     });
-    let (result, error) = match Box::pin(start_target(runtime, lease, begun.await?)).await {
+    let (mut result, error) = match Box::pin(start_target(runtime, lease, begun.await?)).await {
         // The shutdown may have caused the failure, so leave the firing to another process.
         Err(_) if runtime.stopping.is_triggered() => return lease.release(runtime).await,
         Err(error) => (Json::Null, error.to_json()),
@@ -126,6 +126,11 @@ pub(in crate::jobs) async fn carry_out(runtime: &Runtime, lease: &Lease) -> Resu
     lease
         .write(runtime, move |tx, firing| {
             queue::remove(tx.raw, &firing.id)?;
+            if let Some(id) = result["result_id"].as_str().filter(|_| result["target_type"] == "agent")
+                && is_purged(tx, &firing.project, id)?
+            {
+                result["output"] = Json::Null;
+            }
             let now = iso(tx.now()?);
             let ended = tx.rewrite(&firing, |properties, system| {
                 properties["status"] =

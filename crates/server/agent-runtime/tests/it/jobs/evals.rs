@@ -152,6 +152,17 @@ async fn a_purge_takes_an_answer_out_of_its_eval_result_its_deliveries_and_its_f
 }
 
 #[tokio::test]
+async fn a_firing_keeps_no_answer_of_an_agent_that_keeps_no_content() {
+    let world = World::new().await;
+    world.take_up_work();
+    world.provider.script([Reply::text("top secret")]);
+    let agent = world.agent(json!({ "trace_content_mode": "none" })).await;
+    let asking = world.trigger("manual", "agent", &agent, json!({ "input": { "message": "a" } })).await;
+    assert_eq!(world.fire(&asking, json!({})).await.ok()["status"], "succeeded");
+    assert!(!world.get("/trigger-firings").await.to_string().contains("top secret"));
+}
+
+#[tokio::test]
 async fn similarity_is_scored_with_the_servers_embedding_model() {
     let plain = World::new().await;
     let url = plain.provider.base_url();
