@@ -55,12 +55,4 @@ impl AuthorisedCaller {
         );
         Ok(error)
     }
-
-    /// Audits the secrets of stacks that a lookup sends to a provider.
-    pub async fn audit_lookup(&self) -> Result<(), ControlError> {
-        for record in self.secret_records() {
-            self.authoriser.store.audit(record).await?;
-        }
-        Ok(())
-    }
 }

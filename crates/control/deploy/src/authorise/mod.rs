@@ -330,10 +330,13 @@ impl AuthorisedCaller {
 
     /// Audits the secrets of other stacks that planning may send to a provider.
     pub async fn audit_secrets(&self) -> Result<(), ControlError> {
-        if self.may_connect() {
-            for record in self.secret_records() {
-                self.authoriser.store.audit(record).await?;
-            }
+        if self.may_connect() { self.audit_secret_reads().await } else { Ok(()) }
+    }
+
+    /// Audits the reads of stacks' secrets that have no record yet.
+    pub async fn audit_secret_reads(&self) -> Result<(), ControlError> {
+        for record in self.secret_records() {
+            self.authoriser.store.audit(record).await?;
         }
         Ok(())
     }

@@ -176,7 +176,7 @@ impl DataLookups {
                 (true, true) => LookupPlace::TakenOver,
                 (true, false) => LookupPlace::Recorded,
             };
-            caller.audit_lookup().await?;
+            caller.audit_secret_reads().await?;
             let checked = observer.check_lookup_target(caller, &input.desired, &input.rows, &target, place);
             if let Some(failure) = checked.await? {
                 let why = format!("it is not known where the target `{target}` leads: {}", failure.message);

@@ -52,7 +52,7 @@ impl DataLookups {
         }
         let effects = effects.into_iter().collect();
         let revealing = self.pipeline.authoriser.authorise(caller, project, Purpose::Apply, effects).await?;
-        revealing.audit_lookup().await
+        revealing.audit_secret_reads().await
     }
 
     /// Whether the caller has the data directory's own token, as without a server. The targets' credentials are then theirs.
