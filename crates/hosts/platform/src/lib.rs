@@ -63,6 +63,7 @@ mod policy_document;
 mod project;
 mod properties;
 pub mod pruning;
+pub mod purged;
 pub mod records;
 mod redaction;
 mod references;

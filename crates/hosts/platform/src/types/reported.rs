@@ -7,6 +7,7 @@ use crate::document::Document;
 use crate::draft::CHANGED_BY;
 use crate::marks::{PAUSED, PURGED, UNFINISHED, copy_link};
 use crate::project::{ProjectSettings, TraceContentMode};
+use crate::purged::{generation_of_firing, keep_only_code, purge_firing};
 use crate::rewrite::{clear, rewrite};
 use crate::route::{RelatedList, RestAction, RestRoute, UpdateMode};
 use crate::view::{iso, representation};
@@ -82,20 +83,22 @@ pub(super) fn purge(tx: &mut dyn DomainTx, act: &Act<'_>, content: &[&str]) -> R
     representation(act.entry, &purged)
 }
 
-/// Removes a record's `content` from the deliveries and firings of its events, and its answer from its eval result
-/// and from the firing that asked for it.
+/// Removes a record's `content` from the deliveries and firings of its events, and its answer or error from its eval
+/// result and from the firing that asked for it.
 fn purge_copies(tx: &mut dyn DomainTx, env: Env<'_>, id: &str, content: &[&str]) -> Result<(), DomainError> {
     for (copy, ..) in tx.links_to(&copy_link(id).to, usize::MAX)? {
         let Some(copy) = tx.get(&copy)? else { continue };
         let holder = if copy.type_name == "trigger_firing" { "input" } else { "payload" };
         rewrite(tx, env, &copy, |document| {
             // The event of the firing that asked is about something else, and stays.
-            if let Some(result) = document.system.get_mut("result").filter(|result| result["result_id"] == id)
-            {
-                result["output"] = Json::Null;
+            if generation_of_firing(&document.system) == Some(id) {
+                purge_firing(&mut document.system);
                 return;
             }
             clear(document, "output");
+            if let Some(Json::String(error)) = document.properties.get_mut("error") {
+                keep_only_code(error);
+            }
             for name in content {
                 let shown = document.properties.pointer_mut(&format!("/{holder}/data/{name}"));
                 let held =

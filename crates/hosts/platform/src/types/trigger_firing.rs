@@ -3,6 +3,7 @@
 use crate::automation::firings::{self, NewFiring};
 use crate::definition::{Act, Definition, Extra, PlatformType};
 use crate::marks::{copy_link, copy_links};
+use crate::purged::generation_of_firing;
 use crate::route::{ActionField, RestRoute};
 use crate::types::{object, text};
 use crate::view::representation;
@@ -80,10 +81,9 @@ impl PlatformType for TriggerFiring {
     /// Indexes an event's firing under its trigger and minute, which the rate limit counts, and any firing under
     /// the generations whose content it repeats: its event's, and its agent's.
     fn system_links(&self, system: &Map<String, Json>) -> Vec<Link> {
-        let answer = system.get("result").filter(|result| result["target_type"] == "agent");
         let mut links = super::queued::links(system, &[firings::MINUTE]);
         links.extend(copy_links(system));
-        links.extend(answer.and_then(|result| result["result_id"].as_str()).map(copy_link));
+        links.extend(generation_of_firing(system).map(copy_link));
         links
     }
 }

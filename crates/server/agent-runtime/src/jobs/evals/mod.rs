@@ -16,6 +16,7 @@ use crate::{Caller, Code, Error, Permit, Record, Result, Runtime};
 use formwork_http::Method;
 use formwork_model::{Json, Secret};
 use formwork_platform::TraceContentMode;
+use formwork_platform::purged::keep_only_code;
 use formwork_platform::records::iso;
 use formwork_platform::work::queue::{self, Kind};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
@@ -208,6 +209,9 @@ async fn score_item(runtime: &Runtime, lease: &Lease, setting: &RunContext, item
                 && is_purged(tx, &run.project, generation)?
             {
                 result.output = None;
+                if let Some(error) = &mut result.error {
+                    keep_only_code(error);
+                }
                 for score in &mut result.scores {
                     score.reasoning = None;
                 }

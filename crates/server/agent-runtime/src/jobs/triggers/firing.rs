@@ -12,6 +12,7 @@ use crate::jobs::{ask, authorise_work, call_tool, derived_id, evals, is_purged, 
 use crate::tools::Invocation;
 use crate::{Caller, Code, Error, Lineage, Record, Result, Runtime, StoredCaller, egress, usage};
 use formwork_model::{ActorId, ErrorCode, Json, Path, ProjectId, Secret};
+use formwork_platform::purged::{generation_of_firing, purge_firing};
 use formwork_platform::records::iso;
 use formwork_platform::work::queue;
 use formwork_platform::{Platform, rest_routes, work};
@@ -114,7 +115,7 @@ pub(in crate::jobs) async fn carry_out(runtime: &Runtime, lease: &Lease) -> Resu
             system.entry("started_at").or_insert(json!(now));
         })
     });
-    let (mut result, error) = match Box::pin(start_target(runtime, lease, begun.await?)).await {
+    let (result, error) = match Box::pin(start_target(runtime, lease, begun.await?)).await {
         // The shutdown may have caused the failure, so leave the firing to another process.
         Err(_) if runtime.stopping.is_triggered() => return lease.release(runtime).await,
         Err(error) => (Json::Null, error.to_json()),
@@ -126,18 +127,18 @@ pub(in crate::jobs) async fn carry_out(runtime: &Runtime, lease: &Lease) -> Resu
     lease
         .write(runtime, move |tx, firing| {
             queue::remove(tx.raw, &firing.id)?;
-            if let Some(id) = result["result_id"].as_str().filter(|_| result["target_type"] == "agent")
-                && is_purged(tx, &firing.project, id)?
+            let status = if error.is_null() { Status::Succeeded } else { Status::Failed };
+            let mut outcome = Map::from_iter([("result".to_owned(), result), ("error".to_owned(), error)]);
+            if let Some(generation) = generation_of_firing(&outcome)
+                && is_purged(tx, &firing.project, generation)?
             {
-                result["output"] = Json::Null;
+                purge_firing(&mut outcome);
             }
             let now = iso(tx.now()?);
             let ended = tx.rewrite(&firing, |properties, system| {
-                properties["status"] =
-                    json!(if error.is_null() { Status::Succeeded } else { Status::Failed });
+                properties["status"] = json!(status);
                 system.shift_remove("event");
-                system.insert("result".to_owned(), result);
-                system.insert("error".to_owned(), error);
+                system.extend(outcome);
                 system.insert("completed_at".to_owned(), json!(now));
             });
             ended.map(drop)

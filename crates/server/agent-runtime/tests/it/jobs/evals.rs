@@ -163,6 +163,35 @@ async fn a_firing_keeps_no_answer_of_an_agent_that_keeps_no_content() {
 }
 
 #[tokio::test]
+async fn the_error_of_a_generation_without_content_leaves_only_its_code_in_firings_and_eval_results() {
+    for mode in ["full", "none"] {
+        let world = World::new().await;
+        world.take_up_work();
+        world.provider.respond(|_| Reply::error(400, "top secret"));
+        let agent = world.agent(json!({ "trace_content_mode": mode })).await;
+        let asking = world.trigger("manual", "agent", &agent, json!({ "input": { "message": "a" } })).await;
+        world.fire(&asking, json!({})).await.ok();
+        let eval = world.eval(&agent, &["a"], json!([{ "type": "exact_match" }])).await;
+        world.run_eval(&eval, json!({ "wait": true })).await;
+        let errors = async || {
+            let firing = world.get("/trigger-firings").await["data"][0]["error"].take();
+            (firing, world.get("/eval-results").await["data"][0]["error"].take())
+        };
+        if mode == "full" {
+            let (firing, result) = errors().await;
+            assert!([firing, result].iter().all(|error| error.to_string().contains("top secret")));
+            for generation in world.get("/generations").await["data"].as_array().expect("a page") {
+                let path = format!("/generations/{}/content", id_of(generation));
+                world.send("DELETE", &path, Json::Null).await.ok();
+            }
+        }
+        let (firing, result) = errors().await;
+        assert!(!firing.to_string().contains("top secret"), "{mode}: {firing}");
+        assert!(result.is_string() && result == firing["code"], "{mode}: {result}, {firing}");
+    }
+}
+
+#[tokio::test]
 async fn similarity_is_scored_with_the_servers_embedding_model() {
     let plain = World::new().await;
     let url = plain.provider.base_url();
