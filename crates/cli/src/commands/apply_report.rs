@@ -256,9 +256,14 @@ impl ApplyReport {
         }
     }
 
+    /// Whether no stack needed a change.
+    pub(super) fn is_unchanged(&self) -> bool {
+        self.stacks.iter().all(|own| own.outcome == Outcome::Unchanged)
+    }
+
     /// Prints the outcome of each stack, unless the plan has just said that all are unchanged.
     pub(super) fn print_stacks(&self) {
-        if self.stacks.iter().any(|own| own.outcome != Outcome::Unchanged) {
+        if !self.is_unchanged() {
             ui::write(format_args!("{}", self.render(Styles::new())));
         }
     }

@@ -200,6 +200,9 @@ impl Job<'_> {
             }
             // A saved plan allows no other.
             if self.request.plan.is_some() {
+                if round.has_changes() && report.is_unchanged() {
+                    say(format_args!("\napply: these changes were already made, so nothing was done"));
+                }
                 return Ok(exit);
             }
             let mut next = BTreeSet::new();

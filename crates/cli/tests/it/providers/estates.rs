@@ -97,8 +97,9 @@ fn is_planned_applied_and_destroyed(program: Program) {
         apply: saved the plan to ../next.plan; to apply it, run `formwork apply --plan ../next.plan`
         "#);
     }
-    repository.run(0, "apply --plan ../next.plan --yes");
+    assert!(!repository.run(0, "apply --plan ../next.plan --yes").contains("already made"));
     assert_eq!(fs::read_to_string(&firewall).expect("the file"), "allow 10.1.0.0/16");
+    assert!(repository.run(0, "apply --plan ../next.plan --yes").contains("already made"));
 
     fs::write(&firewall, "allow all").expect("written");
     assert!(repository.run(10, "drift --all --detailed-exitcode").contains("local_file.firewall"));
