@@ -238,6 +238,18 @@ fn an_address_that_cannot_be_checked_replaces_nothing() {
 }
 
 #[test]
+fn the_result_counts_a_moved_resource_once() {
+    let site = Site::new();
+    let page = r#"new fs.File { label = "page"; path = "page"; content = "" }"#;
+    site.declare(&["first"], &[("files", "root")], &[page]);
+    site.apply();
+    let renamed = r#"new formae.Stack { label = "second"; alias = "first" }"#;
+    site.declare(&[], &[("files", "root")], &[renamed, page]);
+    let said = site.run("reconcile", &["--yes", "--progress", "plain"]).ok().stderr;
+    assert!(said.contains(" 1 done\n"), "{said}");
+}
+
+#[test]
 fn renaming_a_stack_and_its_target_changes_no_dependencies() {
     let site = Site::new();
     let folder = r#"local folder = new fs.Directory { label = "folder"; path = "folder" }"#;

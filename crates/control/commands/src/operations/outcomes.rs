@@ -427,11 +427,18 @@ pub(super) fn stack_states<'p>(
 
 /// The number of resources in each state. Those that needed no change count as `Unchanged`.
 pub(super) fn count_states(updates: &[ResourceUpdate]) -> BTreeMap<String, usize> {
+    fn resource(update: &ResourceUpdate) -> [&str; 3] {
+        [&update.stack, &update.type_name, &update.label]
+    }
+    // An adoption or a move is followed by a step that leaves the object as it is.
+    let listed: BTreeSet<_> = updates.iter().filter(|update| update.is_listed).map(resource).collect();
     let mut counts = BTreeMap::new();
     for update in updates.iter().filter(|update| update.address.is_none()) {
         let name = match update.state {
             state if update.is_listed && state != UpdateState::Unchanged => state.as_str(),
-            _ if update.is_listed || update.is_untouched => "Unchanged",
+            _ if update.is_listed || update.is_untouched && !listed.contains(&resource(update)) => {
+                "Unchanged"
+            }
             _ => continue,
         };
         *counts.entry(name.to_owned()).or_insert(0) += 1;
