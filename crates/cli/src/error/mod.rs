@@ -335,6 +335,11 @@ fn forma_hint(error: &ApiError) -> Option<String> {
         ("DRIFTED" | "VALIDATION_FAILED", _) => {
             error.body.meta.as_ref()?[ABSORB_OFFER].as_str().map(str::to_owned)
         }
+        ("FORBIDDEN", _)
+            if error.body.meta.as_ref()?["denied_actions"][0]["action"] == "stacks:ApplyStack" =>
+        {
+            Some(format!("to propose a change without that permission, run `{program} plan --submit`"))
+        }
         // A saved plan has neither the file's path from here nor the variables.
         ("PLAN_OUTDATED", _) => {
             Some("to see the current plan, repeat the command that made this one".to_owned())

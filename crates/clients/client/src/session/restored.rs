@@ -16,7 +16,7 @@ pub use formwork_control::PausedWork;
 
 /// Each kind of paused work, with its name for one and for several.
 const KINDS: [(&str, &str, &str); 11] = [
-    (PausedWork::STACK_POLICY, "stack with policies", "stacks with policies"),
+    (PausedWork::STACK_POLICY, "stack with policies or generators", "stacks with policies or generators"),
     ("trigger", "trigger", "triggers"),
     ("trigger_firing", "trigger firing", "trigger firings"),
     ("orchestration_run", "orchestration run", "orchestration runs"),

@@ -102,7 +102,7 @@ pub(super) fn to_diagnostic(error: &DetailedError) -> Diagnostic {
     if let Some(DiagnosticDetail::Variable { name, is_missing: true, .. }) = &detail {
         let message = format!("The property `{name}` is required, but has no value");
         let diagnostic = Diagnostic::error(ErrorCode::EvaluationFailed, Path::root(), message)
-            .hint(format!("pass it with `-p {name}=VALUE`"));
+            .hint(format!("pass it with `-p {name}=VALUE`, or a secret with `--var-file`"));
         return Diagnostic { detail, ..diagnostic };
     }
     let (message, pkl_hint) = without_secrets(error);

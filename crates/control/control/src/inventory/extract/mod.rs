@@ -441,8 +441,10 @@ fn output_left_out(stack: &str, name: &str) -> Report {
         stack: None,
         path: format!("Outputs.{name}"),
         loss: Loss::PropertyLeftOut,
-        message: "it is secret, or refers to a resource that does not exist or that you may not list"
-            .to_owned(),
+        message:
+            "it is secret, or refers to a resource that does not exist or that you may not list. Add it to \
+                  `outputs`, or an apply removes it"
+                .to_owned(),
     }
 }
 
