@@ -338,7 +338,7 @@ fn forma_hint(error: &ApiError) -> Option<String> {
         ("FORBIDDEN", _)
             if error.body.meta.as_ref()?["denied_actions"][0]["action"] == "stacks:ApplyStack" =>
         {
-            Some(format!("to propose a change without that permission, run `{program} plan --submit`"))
+            Some("to request a review instead, pass `--submit` if the command has it".to_owned())
         }
         // A saved plan has neither the file's path from here nor the variables.
         ("PLAN_OUTDATED", _) => {

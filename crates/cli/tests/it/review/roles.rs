@@ -37,7 +37,7 @@ fn a_developer_applies_the_plan_that_an_approver_has_approved() {
     let bob = user(&home, "bob", "developer");
     let ada = user(&home, "ada", "approver");
     by(&home, &bob, "rules list").ok();
-    assert!(by(&home, &bob, "apply main.pkl --yes").exits(5).stderr.contains("plan --submit"));
+    assert!(by(&home, &bob, "apply main.pkl --yes").exits(5).stderr.contains("pass `--submit`"));
     let review = by(&home, &bob, "plan main.pkl --submit --output-consumer machine").ok().json();
     let [approve, apply] = ["approve", "apply"].map(|verb| format!("review {verb} {}", text(&review, "id")));
     by(&home, &bob, &apply).exits(5);
