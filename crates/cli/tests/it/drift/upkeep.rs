@@ -130,21 +130,6 @@ fn an_agent_looks_by_itself_as_often_as_it_is_told() {
 }
 
 #[test]
-fn what_a_formation_has_at_its_own_target_is_seen() {
-    let world = World::new();
-    let config = json!({ "Type": "FAKE", "Directory": world.directory("a"), "Token": "token-1" });
-    let resources = json!({
-        "Here": { "type": "target", "properties": { "namespace": "FAKE", "config": config } },
-        "One": { "type": RESOURCE, "target": "Here", "properties": { "name": "one", "value": "mine" } },
-    });
-    world.home.write("template.json", json!({ "resources": resources }).to_string());
-    world.home.deploy("net", "template.json", &[]);
-    edit(&world, "one", "by hand");
-    let seen = synced(&world, &[]);
-    assert_eq!([&seen["changed"], &seen["failed"]], [1, 0], "{seen:#}");
-}
-
-#[test]
 fn what_is_discovered_is_in_the_inventory_until_a_filter_of_the_operator_matches() {
     let mut world = world();
     for name in ["stray", "system"] {

@@ -32,27 +32,6 @@ fn found(home: &Home, of: &str, query: &str) -> Vec<String> {
 }
 
 #[test]
-fn inventories_are_asked_by_queries() {
-    let (home, _cloud) = two_stacks();
-    for (query, expected) in [
-        ("stack:site", &["my bucket", "one"][..]),
-        ("stack:app stack:site -label:one", &["copy", "my bucket"]),
-        ("label:\"my bucket\"", &["my bucket"]),
-        ("-stack:site", &["copy"]),
-        ("label:*o*", &["copy", "one"]),
-        ("target:here managed:true stack:a*", &["copy"]),
-        ("managed:false", &[]),
-        ("", &["copy", "my bucket", "one"]),
-    ] {
-        assert_eq!(found(&home, "resources", query), expected, "{query}");
-    }
-    assert_eq!(found(&home, "stacks", "label:s*"), ["site"]);
-    assert_eq!(found(&home, "stacks", "policy:soon"), ["app"]);
-    assert_eq!(found(&home, "targets", "namespace:FAKE discoverable:true"), ["here"]);
-    assert_eq!(found(&home, "targets", "-label:here"), Vec::<String>::new());
-}
-
-#[test]
 fn queries_take_colons_unescaped_and_refuse_what_they_do_not_know() {
     let (home, cloud) = two_stacks();
     let of_type = "type:FAKE::Storage::Bucket";
@@ -213,25 +192,6 @@ fn there_is_no_command_before_the_first() {
     assert!(ran.stderr.contains("--yes"), "{}", ran.stderr);
 }
 
-/// Formations are deployed by operations, too.
-#[test]
-fn commands_on_formations_are_among_them() {
-    let (home, _cloud) = project();
-    let template = json!({ "resources": { "Note": { "type": "memory", "properties": { "name": "n" } } } });
-    home.write("note.json", template.to_string());
-    let made = home.deploy("notes", "note.json", &[]);
-    home.run(&["delete-formation", "--formation-id", text(&made, "id")]).ok();
-    let listed = home.json(&["command", "list", "--output-consumer", "machine"]);
-    let commands: Vec<_> = listed["Commands"]
-        .as_array()
-        .expect("a list")
-        .iter()
-        .map(|command| text(command, "Command"))
-        .collect();
-    assert_eq!(commands, ["destroy", "apply"]);
-    assert_eq!(listed["Commands"][1]["Stacks"], json!(["notes"]));
-}
-
 /// A canceled command is finished and blocks no other, and `cancel` connects to the same server as the other commands.
 #[test]
 fn what_was_canceled_is_over_and_holds_nobody_up() {
@@ -357,23 +317,6 @@ fn a_stack_that_can_not_be_read_is_not_left_out() {
         assert!(!ran.stderr.contains("to delete"), "{line:?}: {}", ran.stderr);
     }
     assert_eq!(cloud.snapshot().objects.len(), 3);
-}
-
-#[test]
-fn each_decision_on_a_stack_is_in_the_audit() {
-    let (home, _cloud) = two_stacks();
-    home.run(&["destroy", "--query", "label:one", "--yes", "--on-dependents", "cascade"]).ok();
-    let audit = home.json(&["list-audit-entries"]);
-    let destroyed: Vec<_> = audit["data"]
-        .as_array()
-        .expect("a page")
-        .iter()
-        .filter(|entry| entry["action"] == "stacks:DestroyStack")
-        .map(|entry| (text(entry, "subject"), entry["detail"]["operation_id"].is_string()))
-        .collect();
-    let mut subjects = destroyed.clone();
-    subjects.sort_unstable();
-    assert_eq!(subjects, [("app", true), ("site", true)]);
 }
 
 #[test]

@@ -127,19 +127,6 @@ fn a_forma_is_applied_changed_and_destroyed() {
 }
 
 #[test]
-fn a_patch_leaves_alone_what_it_does_not_name() {
-    let (home, cloud) = project();
-    home.write("main.pkl", forma(&(bucket("one", "size = 1") + &bucket("two", "size = 1"))));
-    apply(&home, &[]).ok();
-    home.write("main.pkl", forma(&bucket("three", "size = 3")));
-    home.run(&["apply", "main.pkl", "--mode", "patch", "--yes"]).ok();
-    assert_eq!(names(&cloud), ["one", "three", "two"]);
-    home.write("main.pkl", forma(&bucket("one", "size = 9")));
-    home.run(&["apply", "main.pkl", "--mode", "patch", "--yes"]).ok();
-    assert_eq!(names(&cloud), ["one", "three", "two"]);
-}
-
-#[test]
 fn what_was_changed_out_of_band_is_not_overwritten_unasked() {
     let (home, cloud) = project();
     home.write("main.pkl", forma(&bucket("one", "size = 1")));
@@ -177,22 +164,6 @@ fn a_forma_refers_to_resources_of_other_stacks() {
     assert_eq!(names(&cloud), ["copy-of-one", "one"]);
     home.run(&["destroy", "main.pkl", "--yes", "--on-dependents", "cascade"]).ok();
     assert!(cloud.snapshot().objects.is_empty());
-}
-
-#[test]
-fn a_target_is_not_made_another_one_in_place() {
-    let (home, cloud) = project();
-    let first = forma(&bucket("one", "size = 1"));
-    home.write("main.pkl", &first);
-    apply(&home, &[]).ok();
-    home.write("main.pkl", first.replace("region = \"here\"", "region = \"there\""));
-    let refused = apply(&home, &[]).exits(1);
-    assert!(
-        refused.stderr.contains("immutable-property") && refused.stderr.contains("`region`"),
-        "{}",
-        refused.stderr
-    );
-    assert_eq!(effects(&cloud), 1);
 }
 
 #[test]
@@ -426,24 +397,6 @@ fn one_label_may_be_in_several_stacks_of_a_forma() {
     home.write("main.pkl", both(&copy("stack = \"app\"")));
     apply(&home, &[]).ok();
     assert_eq!(names(&cloud), ["of-other", "one", "other"]);
-}
-
-/// No character of a label acts as a wildcard.
-#[test]
-fn labels_are_taken_as_they_are() {
-    let (home, cloud) = project();
-    home.write("main.pkl", forma(&(bucket("a_b", "size = 1") + &bucket("axb", "size = 1"))));
-    apply(&home, &[]).ok();
-    home.write(
-        "main.pkl",
-        forma(
-            &(bucket("a%", "size = 1").replace("name = \"a%\"", "name = \"a_b\"; alias = \"a_b\"")
-                + &bucket("axb", "size = 1")),
-        ),
-    );
-    apply(&home, &[]).ok();
-    assert_eq!(names(&cloud), ["a_b", "axb"]);
-    assert_eq!(effects(&cloud), 2, "it is renamed, and the other one is nobody's concern");
 }
 
 #[test]

@@ -5,7 +5,6 @@ mod co_owned;
 mod containment;
 mod documents;
 mod followed_hints;
-mod imports_on_new_targets;
 mod in_the_way;
 mod lifecycle;
 mod moves;

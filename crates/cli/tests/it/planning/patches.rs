@@ -97,20 +97,6 @@ fn a_patched_value_that_an_apply_leaves_is_drift_until_it_is_forced_or_absorbed(
 }
 
 #[test]
-fn a_later_change_of_a_patched_value_that_the_source_omits_is_kept_and_stays_drift() {
-    let world = world();
-    world.write("patch.pkl", "net", ELSEWHERE, &resource("one", "tier = \"silver\""));
-    world.home.run(&["apply", "patch.pkl", "--mode", "patch", "--yes"]).ok();
-    let id = world.id("a", "one");
-    assert!(world.cloud("a").edit(&id, &members(&json!({ "tier": "gold" }))).expect("edited"));
-    for _ in 0..2 {
-        world.apply("net.pkl", &[]).ok();
-        assert_eq!(world.value("a", "one", "tier"), "gold");
-        world.home.run(&["drift", "--detailed-exitcode"]).exits(10);
-    }
-}
-
-#[test]
 fn a_patch_without_its_mode_deletes_nothing() {
     let world = world();
     world.write("patch.pkl", "net", ELSEWHERE, &resource("two", ""));

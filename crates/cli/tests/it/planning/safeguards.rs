@@ -302,11 +302,3 @@ fn a_changed_description_needs_confirmation_too() {
     apply(&home, &[]).ok();
     apply(&home, &["--simulate", "--detailed-exitcode"]).ok();
 }
-
-#[test]
-fn an_alias_that_matches_nothing_gets_a_warning() {
-    let (home, _cloud) = project();
-    applied(&home, &bucket("one", ""), &[]).ok();
-    let planned = applied(&home, &bucket("two", "alias = \"oen\""), &["--simulate"]).ok();
-    says(&planned, "its alias `oen` matches no resource, and `one` is deleted");
-}

@@ -419,3 +419,19 @@ async fn write_only_empty_and_respelt_values_are_not_dropped() {
     let answer = json!({ "name": "box", "zone": "eu" });
     assert_eq!(create_answering(&world, declared, &answer, &[&answer, &answer, &answer]).await, None);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_later_change_of_a_patched_value_that_the_source_omits_is_kept_and_stays_drift() {
+    let world = world().await;
+    let with_default = json!({ "name": "box", "zone": "standard" });
+    assert_eq!(create_answering(&world, forma(json!({})), &with_default, &[]).await, None);
+    set(&world, "zone", json!("standard"));
+    patch(&world, json!({ "zone": "silver" })).await.unwrap();
+    set(&world, "zone", json!("gold"));
+    for _ in 0..2 {
+        world.apply(forma(json!({}))).await.unwrap();
+        assert_eq!(live(&world)["zone"], "gold");
+        let drift = world.control.drift_reports.stack(&world.admin, None, "site").await.unwrap();
+        assert!(drift.has_drifted() && !drift.is_incomplete());
+    }
+}

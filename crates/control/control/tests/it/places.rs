@@ -271,3 +271,20 @@ async fn without_scopes_a_target_with_the_same_configuration_is_the_same_place()
     }
     assert_eq!((world.provider.created(), world.provider.calls(Operation::Delete)), (1, 0));
 }
+
+/// The plugin reports no scope, the configuration has no schema, and the resource is not portable.
+#[tokio::test(start_paused = true)]
+async fn a_target_is_not_made_another_one_in_place() {
+    let in_region = |region: &str| {
+        let mut declared = forma("a", 1);
+        declared["Targets"][0]["Config"] = json!({ "region": region });
+        declared
+    };
+    let world = World::with(Cloud::default(), in_region("here")).await;
+    let refused = world.apply(in_region("there")).await.unwrap_err();
+    let diagnostic = &refused.diagnostics[0];
+    assert_eq!(diagnostic.shown_code(), "immutable-property");
+    assert!(diagnostic.message.contains("`region`"), "{diagnostic:?}");
+    let writes = [Operation::Create, Operation::Update, Operation::Delete];
+    assert_eq!(writes.map(|operation| world.provider.calls(operation)), [1, 0, 0]);
+}

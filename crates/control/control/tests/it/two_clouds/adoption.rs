@@ -3,8 +3,9 @@
 use super::provider::{NAMED, RESOURCE};
 use super::{Site, assert_says, declare, forma, resource, shown_as, target};
 use crate::effects::with;
-use formwork_control::{InventoryQuery, ShownAction};
-use formwork_core_model::NativeId;
+use crate::world::Sealed as _;
+use formwork_control::{ApplyPlanFile, ForgetResources, InventoryQuery, RequestOptions, ShownAction};
+use formwork_core_model::{NativeId, OperationStatus};
 use serde_json::json;
 
 #[tokio::test(start_paused = true)]
@@ -87,4 +88,36 @@ async fn the_same_id_is_another_object_in_another_place_only() {
     site.destroy_declared(prod).await.unwrap();
     assert!(site.cloud("b").names().is_empty());
     assert_eq!(site.cloud("a").value("data", "value"), "x");
+}
+
+/// An import on a target that its own apply creates is judged by the place that this target leads to.
+#[tokio::test(start_paused = true)]
+async fn a_saved_plan_imports_through_a_new_target_with_a_secret() {
+    let site = Site::new().await;
+    let secret_target = |label: &str, directory: &str| {
+        let token = json!({ "$value": "token-1", "$visibility": "Opaque", "$strategy": "Update" });
+        with(target(label, directory), "/Config/Token", token)
+    };
+    for cloud in ["a", "b"] {
+        site.apply(forma(cloud, &[secret_target(cloud, cloud)], &[resource("one")])).await.unwrap();
+    }
+    let id = site.cloud("b").id("one");
+    assert_eq!(id, site.cloud("a").id("one"), "both clouds count from the same number");
+    let forget = ForgetResources {
+        project_id: None,
+        resources: vec!["b/one".to_owned()],
+        simulate: false,
+        options: RequestOptions::default(),
+    };
+    let forgotten = site.control.state.forget_resources(&site.admin, &forget).await.unwrap();
+    site.assert_ends(&forgotten.operation.unwrap(), OperationStatus::Succeeded).await;
+
+    let importing = with(resource("one"), "/ImportId", id.as_str().into());
+    let request = site.request(forma("new", &[secret_target("new", "b")], &[importing]));
+    let (_, text) = site.control.formae.seal_plan(&site.admin, &request).await.sealed();
+    let file = ApplyPlanFile { project_id: None, text, simulate: false, options: RequestOptions::default() };
+    let applied = site.control.formae.apply_plan_file(&site.admin, file).await.unwrap();
+
+    site.assert_ends(&applied.operation.unwrap(), OperationStatus::Succeeded).await;
+    assert_eq!(site.cloud("b").effects, ["create one"]);
 }

@@ -4,6 +4,7 @@ mod adoption;
 mod moves;
 mod patches;
 mod provider;
+mod queries;
 mod replacements;
 mod safeguards;
 
@@ -11,7 +12,7 @@ use crate::Paused;
 use crate::effects::with;
 use crate::world::{World, open};
 use formwork_control::{
-    ApplyForma, Control, ControlError, CreateFormation, DestroyForma, DestroySelector, FoundResource,
+    ApplyForma, Clock, Control, ControlError, CreateFormation, DestroyForma, DestroySelector, FoundResource,
     InventoryQuery, PlannedForma, PluginTypes, Principal, RequestOptions, ShownAction, TemplateInput,
     UpdateFormation,
 };
@@ -20,7 +21,7 @@ use formwork_core_model::{
     ProjectId, StackId,
 };
 use formwork_forma_model::wire;
-use formwork_store::{MemOptions, MemStore};
+use formwork_store::{MemOptions, MemStore, Store};
 use provider::{Cloud, FIELDS, Provider, RESOURCE, TYPES, Types};
 use serde_json::json;
 use std::sync::{Arc, MutexGuard};
@@ -153,6 +154,10 @@ impl Site {
     async fn new() -> Self {
         let clock = Arc::new(Paused(tokio::time::Instant::now()));
         let store = Arc::new(MemStore::new(MemOptions { clock: clock.clone(), ..MemOptions::default() }));
+        Self::over(store, clock).await
+    }
+
+    async fn over(store: Arc<dyn Store>, clock: Arc<dyn Clock>) -> Self {
         let provider = Arc::new(Provider::default());
         let mut hints = PluginHints::default();
         hints.add_complete_reads("TWO");

@@ -1,11 +1,13 @@
 //! Resources that change their stack or their target.
 
-use super::provider::NAMED;
+use super::provider::{NAMED, RESOURCE};
 use super::{Site, assert_says, declare, forma, net, reference, resource, shown_as, target, template};
 use crate::effects::with;
 use formwork_control::{ApplyForma, ShownAction};
 use formwork_core_model::{Json, OnFailure, OperationStatus};
+use formwork_store::{SqliteOptions, SqliteStore, SystemClock};
 use serde_json::json;
+use std::sync::Arc;
 
 fn data() -> Json {
     declare(NAMED, "data", json!({ "value": "x" }))
@@ -88,4 +90,19 @@ async fn a_template_keeps_its_objects_when_its_target_is_renamed_or_readdressed(
         site.redeploy(&formation, template(target, directory, &resources)).await;
         assert_eq!(site.cloud("a").effects, ["create data"], "{target}");
     }
+}
+
+/// No character of a label acts as a wildcard, as `_` and `%` do in SQL.
+#[tokio::test]
+async fn labels_are_taken_as_they_are() {
+    let directory = tempfile::tempdir().unwrap();
+    let store = SqliteStore::open(directory.path().join("ledger"), &SqliteOptions::default()).unwrap();
+    let site = Site::over(Arc::new(store), Arc::new(SystemClock)).await;
+    site.apply(net("a", &[resource("a_b"), resource("axb")])).await.unwrap();
+
+    let renamed = with(declare(RESOURCE, "a%", json!({ "name": "a_b" })), "/Alias", "a_b".into());
+    site.apply(net("a", &[renamed, resource("axb")])).await.unwrap();
+
+    assert_eq!(site.cloud("a").names(), ["a_b", "axb"]);
+    assert_eq!(site.cloud("a").effects.len(), 2, "it is renamed, and the other one is not touched");
 }

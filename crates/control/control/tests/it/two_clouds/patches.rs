@@ -62,3 +62,14 @@ async fn a_secret_that_is_not_stored_does_not_keep_a_policy_from_restoring_the_r
     site.assert_ends(&operation.unwrap(), OperationStatus::Succeeded).await;
     assert_eq!(site.cloud("a").names(), ["one", "two"]);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_patch_leaves_alone_what_it_does_not_name() {
+    let site = Site::new().await;
+    let valued = |label: &str, value: u32| declare(RESOURCE, label, json!({ "value": value }));
+    site.apply(net("a", &[valued("one", 1), valued("two", 1)])).await.unwrap();
+    for patched in [valued("three", 3), valued("one", 9)] {
+        site.run(site.patch_request(net("a", &[patched]))).await.unwrap();
+        assert_eq!(site.cloud("a").names(), ["one", "three", "two"]);
+    }
+}

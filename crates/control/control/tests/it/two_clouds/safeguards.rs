@@ -53,12 +53,17 @@ async fn the_state_of_a_formation_is_not_edited() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_alias_that_matches_nothing_and_an_overdue_ttl_get_warnings() {
+async fn an_alias_that_matches_nothing_gets_a_warning() {
+    let site = Site::with_one().await;
+    let misspelt = net("a", &[with(resource("two"), "/Alias", "oen".into())]);
+    let warnings = text_of(&site.plan(site.request(misspelt)).await.warnings);
+    assert_contains(&warnings, "its alias `oen` matches no resource, and `one` is deleted");
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_overdue_ttl_gets_a_warning() {
     let site = Site::with_one().await;
     let warnings = async |forma| text_of(&site.plan(site.request(forma)).await.warnings);
-    let misspelt = net("a", &[with(resource("two"), "/Alias", "oen".into())]);
-    assert_contains(&warnings(misspelt).await, "its alias `oen` matches no resource, and `one` is deleted");
-
     let expiring = |seconds: u32| {
         let policy = json!({ "Type": "ttl", "TTLSeconds": seconds, "OnDependents": "abort" });
         with_policy(net("a", &[resource("one")]), &policy)
