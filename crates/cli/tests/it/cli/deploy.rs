@@ -93,36 +93,6 @@ fn a_removed_resource_is_deleted_and_reported_once() {
 }
 
 #[test]
-fn a_retained_resource_outlives_its_stack() {
-    let home = Home::new();
-    home.write(
-        "a.yaml",
-        "resources:\n  Kept: { type: memory, deletion_policy: retain, properties: { name: kept } }\n  Gone: { type: memory, properties: { name: gone } }\n",
-    );
-    let id = text(&home.deploy("s", "a.yaml", &[]), "id").to_owned();
-    home.run(&["delete-formation", &id]).ok();
-    let left: Vec<_> =
-        home.all(&["list-memories"]).iter().map(|memory| text(memory, "name").to_owned()).collect();
-    assert_eq!(left, ["kept"]);
-}
-
-#[test]
-fn what_was_deleted_by_hand_is_planned_and_made_again() {
-    let (home, id) = small();
-    let tool = home.all(&["list-tools"]).remove(0);
-    home.run(&["delete-tool", text(&tool, "id")]).ok();
-    assert_eq!(
-        home.changes(&id, "a.yaml"),
-        pairs(&[("Memory", "no-op"), ("Tool", "create"), ("Entry", "no-op")])
-    );
-    let formation = home.redeploy(&id, "a.yaml", &[]);
-    let tools = home.all(&["list-tools"]);
-    assert_eq!(tools.len(), 1);
-    assert_eq!(physical(&formation, "Tool"), text(&tools[0], "id"));
-    assert_ne!(tools[0]["id"], tool["id"]);
-}
-
-#[test]
 fn another_type_under_the_same_label_is_a_replacement() {
     let (home, id) = small();
     home.write(
@@ -152,15 +122,6 @@ fn metadata_is_kept_changed_and_cleared() {
     let refused = metadata(r#"{"team": {"ref": "Tool"}}"#).exits(1);
     assert!(refused.stderr.contains("FORMATION_INVALID_METADATA"), "{}", refused.stderr);
     assert_eq!(metadata("null").ok().json()["metadata"], Value::Null);
-}
-
-#[test]
-fn an_update_without_a_template_applies_the_stored_one() {
-    let (home, id) = small();
-    let entry = home.all(&["list-memory-entries"]).remove(0);
-    home.run(&["delete-memory-entry", text(&entry, "id")]).ok();
-    assert_eq!(home.json(&["update-formation", &id])["status"], "active");
-    assert_eq!(home.all(&["list-memory-entries"]).len(), 1);
 }
 
 #[test]

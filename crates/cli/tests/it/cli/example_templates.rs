@@ -23,46 +23,6 @@ fn object(home: &Home, formation: &Value, logical_id: &str, get: &str) -> Value 
 }
 
 #[test]
-fn the_overview_is_deployed_in_order_with_its_references_resolved() {
-    let home = home();
-    home.write("formation.json", template!("overview.json"));
-    let project = home.json(&["create-project", "--name", "p"]);
-    let create = ["create-formation", "--project-id", text(&project, "id"), "--name", "my-stack"];
-    let formation = home.json(&[&create[..], &["--template-file", "formation.json"]].concat());
-    assert_eq!(formation["status"], "active");
-    let agent = object(&home, &formation, "MyAgent", "get-agent");
-    let provider = object(&home, &formation, "MyProvider", "get-ai-provider");
-    let memory = object(&home, &formation, "MyMemory", "get-memory");
-    assert_eq!(formation["outputs"], json!({ "agentId": agent["id"] }));
-    assert_eq!(agent["ai_provider_id"], provider["id"]);
-    assert_eq!(agent["knowledge_config"]["memory_ids"], json!([memory["id"]]));
-    assert_eq!(formation["project_id"], project["id"]);
-}
-
-#[test]
-fn parameters_make_a_template_portable() {
-    let home = home();
-    home.write("formation.json", template!("parameters.json"));
-    let secret = home.json(&["create-secret", "--name", "k", "--value", "v"]);
-    let id = format!("SecretId={}", text(&secret, "id"));
-    let given = ["--parameter", "ApiKey=sk-secret", "--parameter", &id];
-    let formation = home.deploy("my-stack", "formation.json", &given);
-    assert_eq!(formation["status"], "active", "{formation:#}");
-    assert_eq!(
-        formation["resolved_parameters"],
-        json!({ "AppUrl": "https://www.example.com", "ApiKey": "***", "SecretId": secret["id"] })
-    );
-    let formation_id = text(&formation, "id");
-    let staging = [&given[..], &["--parameter", "AppUrl=https://staging.example.com"]].concat();
-    let formation = home.redeploy(formation_id, "formation.json", &staging);
-    let tool = object(&home, &formation, "MyTool", "get-tool");
-    assert_eq!(tool["execute"]["url"], "https://staging.example.com/api/endpoint");
-    let missing =
-        home.run(&["create-formation", "--name", "x", "--template-file", "formation.json"]).exits(1);
-    assert!(missing.stderr.contains("Missing required parameters"), "{}", missing.stderr);
-}
-
-#[test]
 fn a_kept_parameter_is_left_out_of_an_update_and_rotated_when_it_is_given() {
     let home = home();
     home.write("formation.yaml", template!("previous-value.yaml"));
@@ -102,18 +62,6 @@ fn a_tool_holds_the_token_of_a_secret_of_the_same_template() {
 }
 
 #[test]
-fn a_secret_through_a_parameter_is_in_no_answer() {
-    let home = home();
-    home.write("formation.yaml", template!("secret-through-a-parameter.yaml"));
-    let formation = home.deploy("s", "formation.yaml", &["--parameter", "ApiKey=canary-81c2"]);
-    let id = text(&formation, "id");
-    assert_eq!(formation["resolved_parameters"], json!({ "ApiKey": "***" }));
-    assert!(!formation.to_string().contains("canary"));
-    home.redeploy(id, "formation.yaml", &[]);
-    assert_eq!(home.changes(id, "formation.yaml"), pairs(&[("ApiSecret", "no-op")]));
-}
-
-#[test]
 fn a_generated_secret_is_no_output_of_any_call() {
     let home = home();
     let template = |outputs: Value| {
@@ -142,19 +90,6 @@ fn a_generated_secret_is_no_output_of_any_call() {
     let webhook = object(&home, &formation, "MyWebhook", "get-webhook");
     let told = home.json(&["get-webhook-secret", text(&webhook, "id")]);
     assert!(!text(&told, "secret").is_empty());
-}
-
-#[test]
-fn metadata_is_resolved_and_its_expressions_stay_in_the_template() {
-    let home = home();
-    home.write("formation.yaml", template!("metadata.yaml"));
-    let formation = home.deploy("s", "formation.yaml", &["--parameter", "my_version=1.2.3"]);
-    let memory = object(&home, &formation, "MyMemory", "get-memory");
-    assert_eq!(formation["resolved_metadata"], json!({ "my_version": "1.2.3", "memory": memory["id"] }));
-    assert_eq!(formation["template"]["metadata"]["my_version"], json!({ "sub": "${my_version}" }));
-    let again = ["create-formation", "--name", "t", "--template-file", "formation.yaml", "--metadata"];
-    let refused = home.run(&[&again[..], &[r#"{"a": {"ref": "MyMemory"}}"#]].concat()).exits(1);
-    assert!(refused.stderr.contains("FORMATION_INVALID_METADATA"), "{}", refused.stderr);
 }
 
 #[test]

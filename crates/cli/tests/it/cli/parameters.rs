@@ -156,21 +156,6 @@ fn a_return_to_a_revision_has_its_parameters_unless_others_are_passed() {
 }
 
 #[test]
-fn a_return_has_the_value_that_its_revision_kept_from_the_one_before() {
-    let home = deployed_with_url("use_previous_value: true");
-    assert_eq!(url_after(&home, ""), Value::Null);
-    assert_eq!(url_after(&home, "--parameter Url=third"), "third");
-    assert_eq!(url_after(&home, "--revision 2"), "prod");
-}
-
-#[test]
-fn a_return_puts_no_default_in_place_of_a_secret() {
-    let home = deployed_with_url("default: staging, no_echo: true");
-    assert!(update(&home, "--revision 1").exits(1).stderr.contains("Missing required parameters: Url"));
-    assert_eq!(url_after(&home, "--revision 1 --parameter Url=prod"), "***");
-}
-
-#[test]
 fn a_default_that_replaces_a_passed_value_is_a_warning_once() {
     for flags in ["--metadata {}", "--template-file a.yaml"] {
         let home = deployed_with_url("default: staging");

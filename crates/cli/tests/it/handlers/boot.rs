@@ -1,8 +1,8 @@
-//! A registration file that is wrong keeps the process from starting.
+//! A process reads the registration file when it starts, and a wrong one keeps it from starting.
 
-use crate::common::{Home, Ran};
+use crate::common::{Home, Ran, text};
 use crate::golden;
-use crate::handlers::world::{World, registration};
+use crate::handlers::world::{World, one, registration};
 use serde_json::json;
 
 fn started(file: &str, content: &str) -> Ran {
@@ -40,4 +40,18 @@ fn every_command_that_serves_itself_refuses_a_wrong_file() {
         );
     }
     assert!(!world.home.data().join("formwork.db").exists(), "nothing was made");
+}
+
+#[test]
+fn the_registrations_of_a_process_are_those_that_it_started_with() {
+    let world = World::new();
+    let agent = world.home.agent();
+    world.home.write("types.json", json!({ "resource_types": [] }).to_string());
+    let made = world.create("s", &one("a", "sms")).ok().json();
+    assert_eq!(made["status"], "active");
+    world.home.json(&["delete-formation", text(&made, "id")]);
+    drop(agent);
+    let _agent = world.home.agent();
+    let refused = world.create("t", &one("a", "sms")).exits(1);
+    assert!(refused.stderr.contains("Unsupported resource type: channel"), "{}", refused.stderr);
 }

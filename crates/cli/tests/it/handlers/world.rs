@@ -100,13 +100,6 @@ impl World {
         text(&self.create("s", template).ok().json(), "id").to_owned()
     }
 
-    /// The events of the last operation, one line each.
-    pub(crate) fn events(&self, id: &str) -> Vec<String> {
-        let operations = self.home.json(&["list-formation-events", id, "--limit", "100"]);
-        let last = operations["data"].as_array().and_then(|all| all.last()).cloned().unwrap_or_default();
-        last["events"].as_array().into_iter().flatten().map(line).collect()
-    }
-
     /// A formation in few lines: status, error, rows.
     pub(crate) fn shown(&self, id: &str) -> String {
         let formation = self.home.json(&["get-formation", id]);
@@ -133,18 +126,6 @@ impl World {
         let _ = fs::remove_file(self.home.path().join("template.json"));
         search(self.home.path());
     }
-}
-
-fn line(event: &Value) -> String {
-    let text = |key: &str| event[key].as_str().unwrap_or("-");
-    let error = event["error"].as_str().map_or_default(|error| format!(": {error}"));
-    format!(
-        "{} {} {} {}{error}",
-        text("logical_id"),
-        text("action"),
-        text("status"),
-        text("physical_resource_id")
-    )
 }
 
 #[track_caller]

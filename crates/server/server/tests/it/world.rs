@@ -3,13 +3,14 @@
 use axum::Router;
 use axum::body::Body;
 use axum::http::{HeaderMap, Request, StatusCode};
+use axum::response::Response;
 use formwork_api::Client;
-use formwork_control::{Control, ControlOptions};
+use formwork_control::{Control, ControlOptions, OutsideTypes};
 use formwork_core_model::{InstanceKey, Json, Secret};
 use formwork_engine::{EngineOptions, SystemClock};
 use formwork_formation::Limits;
 use formwork_server::{ServerOptions, local_router};
-use formwork_store::{Fault, MemOptions, MemStore};
+use formwork_store::{Fault, MemOptions, MemStore, Store};
 use http_body_util::BodyExt;
 use serde_json::json;
 use std::sync::Arc;
@@ -33,6 +34,22 @@ pub(crate) struct Reply {
     pub(crate) body: Json,
 }
 
+/// Opens the use cases over a store, and registers the admin's token.
+pub(crate) async fn open_control(store: Arc<dyn Store>, outside: OutsideTypes) -> Arc<Control> {
+    let engine = EngineOptions::new("test".into());
+    let control = Control::open_with(
+        store,
+        InstanceKey::from_bytes([7; 32]),
+        Arc::new(SystemClock),
+        ControlOptions { limits: Limits::default(), engine },
+        outside,
+    )
+    .await
+    .expect("it opens");
+    control.tokens.admin_token(&Secret::new(ADMIN.to_owned()), "here").await.expect("registered");
+    control
+}
+
 impl World {
     pub(crate) async fn new() -> Self {
         Self::with(ServerOptions::default()).await
@@ -43,16 +60,7 @@ impl World {
     }
 
     pub(crate) async fn over(store: MemStore, options: ServerOptions) -> Self {
-        let engine = EngineOptions::new("test".into());
-        let control = Control::open(
-            Arc::new(store.clone()),
-            InstanceKey::from_bytes([7; 32]),
-            Arc::new(SystemClock),
-            ControlOptions { limits: Limits::default(), engine },
-        )
-        .await
-        .expect("it opens");
-        control.tokens.admin_token(&Secret::new(ADMIN.to_owned()), "here").await.expect("registered");
+        let control = open_control(Arc::new(store.clone()), OutsideTypes::default()).await;
         let router = local_router(control.clone(), options);
         Self { control, router, store, token: ADMIN.to_owned() }
     }
@@ -120,11 +128,7 @@ impl World {
 
     pub(crate) async fn answer(&self, request: Request<Body>) -> Reply {
         let response = self.router.clone().oneshot(request).await.expect("infallible");
-        let (parts, body) = response.into_parts();
-        let bytes = body.collect().await.expect("a whole body").to_bytes();
-        let text = String::from_utf8(bytes.to_vec()).expect("text");
-        let body = serde_json::from_str(&text).unwrap_or_default();
-        Reply { status: parts.status.as_u16(), headers: parts.headers, text, body }
+        Reply::read(response).await
     }
 
     pub(crate) async fn get(&self, path: &str) -> Reply {
@@ -184,6 +188,14 @@ impl World {
 }
 
 impl Reply {
+    pub(crate) async fn read(response: Response) -> Self {
+        let (parts, body) = response.into_parts();
+        let bytes = body.collect().await.expect("a whole body").to_bytes();
+        let text = String::from_utf8(bytes.to_vec()).expect("text");
+        let body = serde_json::from_str(&text).unwrap_or_default();
+        Self { status: parts.status.as_u16(), headers: parts.headers, text, body }
+    }
+
     pub(crate) fn id(&self) -> String {
         self.body["id"].as_str().unwrap_or_else(|| panic!("no id in {}", self.text)).to_owned()
     }

@@ -1,23 +1,24 @@
 //! The handler protocol's messages and the registration file, byte for byte, against a server that shares no code with
 //! Formwork except the signature check.
 
-use crate::common::{Home, text};
+use super::api::{Api, SECRET};
+use super::text;
+use super::world::ClosedPort;
+use crate::world::Reply;
 use axum::Router;
 use axum::body::Bytes;
 use axum::extract::State;
 use axum::http::HeaderMap;
-use axum::response::Json;
 use axum::routing::post;
+use formwork_core_model::Json;
 use formwork_example_handler::verify;
 use formwork_test_server::RouterServer;
-use serde_json::{Value, json};
+use serde_json::json;
 use std::sync::{Arc, Mutex};
 use std::time::{SystemTime, UNIX_EPOCH};
 
-const SECRET: &str = "s3cret";
-
 /// The example registration file.
-const CONFIGURATION: &str = include_str!("../../../../hosts/handler/tests/examples/resource-types.json");
+const CONFIGURATION: &str = include_str!("../../../../../hosts/handler/tests/examples/resource-types.json");
 
 const CHANNEL: &str = r#"{"resources": {"SupportChannel": {
   "type": "channel", "properties": {"name": "Support WhatsApp", "kind": "whatsapp"}
@@ -28,15 +29,15 @@ const CHANNEL: &str = r#"{"resources": {"SupportChannel": {
 struct Recorder {
     calls: Mutex<Vec<(HeaderMap, Bytes)>>,
     /// The properties that were last sent, which a read returns.
-    properties: Mutex<Value>,
+    properties: Mutex<Json>,
 }
 
-async fn answer(State(recorder): State<Arc<Recorder>>, headers: HeaderMap, body: Bytes) -> Json<Value> {
-    let request: Value = serde_json::from_slice(&body).expect("a JSON body");
+async fn answer(State(recorder): State<Arc<Recorder>>, headers: HeaderMap, body: Bytes) -> axum::Json<Json> {
+    let request: Json = serde_json::from_slice(&body).expect("a JSON body");
     recorder.calls.lock().expect("no panic").push((headers, body));
     let mut properties = recorder.properties.lock().expect("no panic");
     let outputs = json!({ "address": "+55 11 5550 1234", "seats": 3 });
-    Json(match text(&request, "request_type") {
+    axum::Json(match text(&request, "request_type") {
         "validate" => json!({ "errors": [] }),
         "create" | "update" => {
             *properties = request["properties"].clone();
@@ -49,40 +50,41 @@ async fn answer(State(recorder): State<Arc<Recorder>>, headers: HeaderMap, body:
     })
 }
 
+/// The exact text of the example file, with the address of this handler.
+fn configuration(handler: &RouterServer) -> String {
+    CONFIGURATION.replace("https://platform.internal", &handler.url())
+}
+
 struct Wire {
-    home: Home,
+    api: Api,
     recorder: Arc<Recorder>,
     server: RouterServer,
 }
 
 impl Wire {
-    fn new() -> Self {
+    async fn new() -> Self {
         let recorder = Arc::new(Recorder::default());
         let router =
             Router::new().route("/v1/formation-resources", post(answer)).with_state(recorder.clone());
         let server = RouterServer::start(router);
-        let mut home = Home::called("soat");
-        home.set("FORMATION_RESOURCE_TYPES_CONFIG", "resource-types.json");
-        home.set("CHANNEL_HANDLER_SECRET", SECRET);
-        let wire = Self { home, recorder, server };
-        wire.register(|_| {});
-        wire
+        let api = Api::start(&configuration(&server)).await;
+        Self { api, recorder, server }
     }
 
-    /// Writes the registration, with something changed.
-    fn register(&self, change: impl FnOnce(&mut Value)) {
-        let text = CONFIGURATION.replace("https://platform.internal", &self.server.url());
-        let mut configuration: Value = serde_json::from_str(&text).expect("JSON");
-        change(&mut configuration);
-        // Use the file's exact text if nothing was changed.
-        let unchanged = configuration == serde_json::from_str::<Value>(&text).expect("JSON");
-        let text = if unchanged { text } else { configuration.to_string() };
-        self.home.write("resource-types.json", text);
+    /// Starts the server again, with something changed in the registration.
+    async fn register(&mut self, change: impl FnOnce(&mut Json)) {
+        let mut changed: Json = serde_json::from_str(&configuration(&self.server)).expect("JSON");
+        change(&mut changed);
+        self.api.restart(&changed.to_string()).await;
     }
 
-    fn deployed(&self) -> Value {
-        self.home.write("formation.json", CHANNEL);
-        self.home.deploy("support", "formation.json", &[])
+    async fn deployed(&self) -> Json {
+        self.api.post("/formations", json!({ "name": "support", "template": CHANNEL })).await.active()
+    }
+
+    /// Deploys the channel again, under the name `Sales`.
+    async fn rename(&self, id: &str) -> Reply {
+        self.api.put(id, json!({ "template": CHANNEL.replace("Support WhatsApp", "Sales") })).await
     }
 
     /// The bodies of one kind.
@@ -97,15 +99,14 @@ impl Wire {
     }
 }
 
-#[test]
-fn every_message_has_the_members_of_its_kind_and_no_other() {
-    let wire = Wire::new();
-    let made = wire.deployed();
+#[tokio::test]
+async fn every_message_has_the_members_of_its_kind_and_no_other() {
+    let wire = Wire::new().await;
+    let made = wire.deployed().await;
     let id = text(&made, "id");
     let project = text(&made, "project_id");
-    wire.home.write("formation.json", CHANNEL.replace("Support WhatsApp", "Sales"));
-    wire.home.redeploy(id, "formation.json", &[]);
-    wire.home.json(&["delete-formation", id]);
+    wire.rename(id).await.active();
+    wire.api.delete(id).await.ok();
     let of = r#""resource_type":"channel","logical_id":"SupportChannel""#;
     let first = r#"{"name":"Support WhatsApp","kind":"whatsapp"}"#;
     let second = r#"{"name":"Sales","kind":"whatsapp"}"#;
@@ -132,13 +133,12 @@ fn every_message_has_the_members_of_its_kind_and_no_other() {
     assert_eq!(wire.bodies("validate"), [validate(first), validate(second)]);
 }
 
-#[test]
-fn two_headers_travel_with_every_call() {
-    let wire = Wire::new();
-    let made = wire.deployed();
-    wire.home.write("formation.json", CHANNEL.replace("Support WhatsApp", "Sales"));
-    wire.home.redeploy(text(&made, "id"), "formation.json", &[]);
-    wire.home.json(&["delete-formation", text(&made, "id")]);
+#[tokio::test]
+async fn two_headers_travel_with_every_call() {
+    let wire = Wire::new().await;
+    let made = wire.deployed().await;
+    wire.rename(text(&made, "id")).await.active();
+    wire.api.delete(text(&made, "id")).await.ok();
     let now = SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970").as_secs();
     let now = i64::try_from(now).expect("before the end of time");
     let mut keys = Vec::new();
@@ -156,7 +156,7 @@ fn two_headers_travel_with_every_call() {
         );
         let key = header("x-soat-idempotency-key");
         assert!(!key.is_empty());
-        let request: Value = serde_json::from_slice(body).expect("JSON");
+        let request: Json = serde_json::from_slice(body).expect("JSON");
         if ["create", "update", "delete"].contains(&text(&request, "request_type")) {
             keys.push(key);
         }
@@ -167,12 +167,10 @@ fn two_headers_travel_with_every_call() {
     assert_eq!(keys.len(), 3, "each deed has a key of its own");
 }
 
-#[test]
-fn a_dependent_of_a_custom_type_is_made_after_it_and_the_other_way_round() {
-    let wire = Wire::new();
-    wire.home.write(
-        "formation.yaml",
-        "resources:
+#[tokio::test]
+async fn a_dependent_of_a_custom_type_is_made_after_it_and_the_other_way_round() {
+    let wire = Wire::new().await;
+    let template = "resources:
   SupportChannel:
     type: channel
     properties: { name: Support WhatsApp, kind: whatsapp, agent_id: { ref: SupportAgent } }
@@ -183,97 +181,80 @@ outputs:
   channel: { ref: SupportChannel }
   address: { ref_attr: SupportChannel.address }
   seats: { ref_attr: SupportChannel.seats }
-",
-    );
-    let made = wire.home.deploy("support", "formation.yaml", &[]);
-    assert_eq!(made["status"], "active", "{made:#}");
-    let order: Vec<_> =
-        wire.home.last_events(text(&made, "id")).into_iter().map(|(label, _)| label).collect();
+";
+    let made =
+        wire.api.post("/formations", json!({ "name": "support", "template": template })).await.active();
+    let operation = wire.api.last_operation(text(&made, "id")).await;
+    let events = operation["events"].as_array().expect("events");
+    let order: Vec<_> = events.iter().map(|event| text(event, "logical_id")).collect();
     assert_eq!(order, ["Prov", "SupportAgent", "SupportChannel", "Note"]);
-    let agent = wire.home.all(&["list-agents"]).remove(0);
-    let expected = format!(r#""agent_id":"{}"}}}}"#, text(&agent, "id"));
+    let agents = wire.api.get("/agents").await;
+    let expected = format!(r#""agent_id":"{}"}}}}"#, text(&agents["data"][0], "id"));
     assert!(wire.bodies("create")[0].ends_with(&expected), "{:?}", wire.bodies("create"));
-    assert_eq!(wire.home.all(&["list-memories"])[0]["name"], "of chn_1");
+    assert_eq!(wire.api.get("/memories").await["data"][0]["name"], "of chn_1");
     assert_eq!(made["outputs"], json!({ "channel": "chn_1", "address": "+55 11 5550 1234" }), "only texts");
 }
 
-#[test]
-fn a_stored_template_is_checked_against_the_types_that_there_are_by_then() {
-    let wire = Wire::new();
-    let made = wire.deployed();
+#[tokio::test]
+async fn a_stored_template_is_checked_against_the_types_that_there_are_by_then() {
+    let mut wire = Wire::new().await;
+    let made = wire.deployed().await;
     let id = text(&made, "id");
     let asked = wire.count();
     wire.register(|all| {
         let schema = &mut all["resource_types"][0]["schema"];
         schema["properties"].as_object_mut().expect("properties").remove("kind");
         schema["required"] = json!(["name"]);
-    });
-    let refused = wire.home.run(&["update-formation", id]).exits(1);
-    for told in ["VALIDATION_FAILED", "resources.SupportChannel.properties.kind"] {
-        assert!(refused.stderr.contains(told), "{}", refused.stderr);
-    }
+    })
+    .await;
+    let refused = wire.api.put(id, json!({})).await;
+    assert_eq!(refused.outcome(), (400, "VALIDATION_FAILED"));
+    assert!(refused.text.contains("resources.SupportChannel.properties.kind"), "{}", refused.text);
     // Where the type is not known at all, nothing is lost: it can come back.
-    wire.register(|all| all["resource_types"] = json!([]));
-    let refused = wire.home.run(&["update-formation", id]).exits(1);
-    assert!(refused.stderr.contains("Unsupported resource type: channel"), "{}", refused.stderr);
-    let kept = wire.home.run(&["delete-formation", id]).exits(1);
-    assert!(kept.stderr.contains("channel"), "{}", kept.stderr);
+    wire.register(|all| all["resource_types"] = json!([])).await;
+    let refused = wire.api.put(id, json!({})).await;
+    assert_eq!(refused.outcome(), (400, "VALIDATION_FAILED"));
+    assert!(refused.text.contains("Unsupported resource type: channel"), "{}", refused.text);
+    let kept = wire.api.delete(id).await;
+    assert_eq!(kept.outcome(), (409, "FORMATION_DELETE_FAILED"));
+    assert!(kept.text.contains("channel"), "{}", kept.text);
     assert_eq!(wire.count(), asked, "nobody was asked for anything");
-    wire.register(|_| {});
-    assert_eq!(wire.home.json(&["update-formation", id])["status"], "active");
-    wire.home.json(&["delete-formation", id]);
+    wire.register(|_| {}).await;
+    wire.api.put(id, json!({})).await.active();
+    wire.api.delete(id).await.ok();
     assert_eq!(wire.bodies("delete").len(), 1);
 }
 
-#[test]
-fn the_registrations_of_a_process_are_those_that_it_started_with() {
-    let wire = Wire::new();
-    let agent = wire.home.agent();
-    wire.register(|all| all["resource_types"] = json!([]));
-    let made = wire.deployed();
-    assert_eq!(made["status"], "active");
-    wire.home.json(&["delete-formation", text(&made, "id")]);
-    drop(agent);
-    let _agent = wire.home.agent();
-    let refused =
-        wire.home.run(&["create-formation", "--name", "t", "--template-file", "formation.json"]).exits(1);
-    assert!(refused.stderr.contains("Unsupported resource type: channel"), "{}", refused.stderr);
-}
-
-#[test]
-fn a_host_that_cannot_be_reached_fails_each_operation_and_nothing_is_tried_twice() {
-    let wire = Wire::new();
-    let made = wire.deployed();
+#[tokio::test]
+async fn a_host_that_cannot_be_reached_fails_each_operation_and_nothing_is_tried_twice() {
+    let mut wire = Wire::new().await;
+    let made = wire.deployed().await;
     let id = text(&made, "id");
-    let gone = |all: &mut Value| all["resource_types"][0]["handler"]["url"] = json!("http://127.0.0.1:1/");
-    wire.home.write("formation.json", CHANNEL.replace("Support WhatsApp", "Sales"));
-    wire.register(gone);
-    let update = ["update-formation", "--formation-id", id, "--template-file", "formation.json"];
-    let refused = wire.home.run(&update).exits(1);
-    assert!(refused.stderr.contains("FORMATION_HANDLER_FAILED"), "{}", refused.stderr);
-    assert!(refused.stderr.contains("'channel' failed on validate: request failed: "), "{}", refused.stderr);
-    assert_eq!(wire.home.json(&["get-formation", id])["status"], "active", "nothing was begun");
+    let closed = ClosedPort::new();
+    let gone = |all: &mut Json| all["resource_types"][0]["handler"]["url"] = json!(closed.url());
+    wire.register(gone).await;
+    let refused = wire.rename(id).await;
+    assert_eq!(refused.outcome(), (502, "FORMATION_HANDLER_FAILED"));
+    assert!(refused.text.contains("'channel' failed on validate: request failed: "), "{}", refused.text);
+    assert_eq!(wire.api.formation(id).await["status"], "active", "nothing was begun");
     wire.register(|all| {
         gone(all);
         all["resource_types"][0]["capabilities"] = json!([]);
-    });
-    let failed = wire.home.run(&update).exits(1).json();
-    assert_eq!(
-        (&failed["status"], &failed["error"]["code"]),
-        (&json!("failed"), &json!("FORMATION_HANDLER_FAILED"))
-    );
+    })
+    .await;
+    let failed = wire.rename(id).await.failed();
+    assert_eq!(failed["error"]["code"], "FORMATION_HANDLER_FAILED");
     assert!(
         text(&failed["error"], "message").contains("'channel' failed on update: request failed: "),
         "{failed:#}"
     );
     assert_eq!(failed["error"]["meta"]["logical_id"], "SupportChannel");
-    let kept = wire.home.run(&["delete-formation", id]).exits(1);
-    assert!(kept.stderr.contains("FORMATION_DELETE_FAILED"), "{}", kept.stderr);
-    let shown = wire.home.json(&["get-formation", id]);
+    assert_eq!(wire.api.delete(id).await.outcome(), (409, "FORMATION_DELETE_FAILED"));
+    let shown = wire.api.formation(id).await;
     assert_eq!(shown["status"], "delete_failed");
     assert_eq!(shown["resources"][0]["physical_resource_id"], "chn_1", "it is not forgotten");
-    wire.register(|_| {});
-    wire.home.redeploy(id, "formation.json", &[]);
+    wire.register(|_| {}).await;
+    wire.rename(id).await.active();
     assert_eq!(wire.bodies("update").len(), 1, "each call was made once, by a person");
-    wire.home.json(&["delete-formation", id]);
+    wire.api.delete(id).await.ok();
 }
