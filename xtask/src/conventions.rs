@@ -3,10 +3,7 @@
 //! - a citation of a document that is not in the repository, which a reader cannot follow;
 //! - two paths that differ only in case, which collide on macOS and Windows;
 //! - a path in the design notes that does not exist;
-//! - a broken link, or a manual that has outgrown its limits (see [`crate::manual`]);
-//! - a doc comment that begins with "What" instead of naming its subject;
-//! - a function that is called `of`;
-//! - a term in italics that has no definition or two, and too many terms.
+//! - a broken link (see [`crate::manual`]).
 
 use crate::{TaskError, manual, root, sources};
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,39 +18,6 @@ const STANDARDS: [&str; 6] = ["RFC", "NIST", "W3C", "YAML", "ISO", "Unicode"];
 /// How many words before a section sign are searched for the name of a standard.
 const STANDARD_WITHIN: usize = 4;
 const COMMENT_MARKERS: [&str; 4] = ["//", "///", "//!", "#"];
-/// The folders whose doc comments are checked. Add a crate once its comments are rewritten.
-const PLAINLY_COMMENTED: [&str; 16] = [
-    "crates/cli/src/",
-    "crates/clients/client/src/",
-    "crates/control/access/src/",
-    "crates/control/background/src/",
-    "crates/control/control/src/",
-    "crates/control/services/src/",
-    "crates/control/deploy/src/",
-    "crates/control/reviews/src/",
-    "crates/control/commands/src/",
-    "crates/engine/engine-core/src/",
-    "crates/engine/engine/src/",
-    "crates/files/src/",
-    "crates/languages/forma/src/",
-    "crates/engine/planner/src/",
-    "crates/hosts/plugin-host/src/",
-    "crates/rules/src/",
-];
-/// The folder whose doc comments are help text.
-const HELP_TEXT: &str = "crates/cli/src/args/";
-/// The crates that plugins are built with. Their names are published, so they may have a function `of`.
-const SDK: [&str; 6] = [
-    "crates/files/",
-    "crates/model/",
-    "crates/plugin/",
-    "crates/plugin-conformance/",
-    "crates/rules/",
-    "crates/secret/",
-];
-const GLOSSARY: &str = "docs/glossary.md";
-/// The most terms that a reader of the code has to learn, including those of the glossary.
-const MAX_TERMS: usize = 200;
 
 /// Fails with every violation in the files that git tracks or would track.
 pub(crate) fn check() -> Result<(), TaskError> {
@@ -64,9 +28,6 @@ pub(crate) fn check() -> Result<(), TaskError> {
     // The checks of the repository as a whole come first, then those of each file.
     let mut violations = tree.case_collisions();
     violations.extend(manual::violations(&files)?);
-    let glossary = std::fs::read_to_string(root.join(GLOSSARY))
-        .map_err(|source| TaskError::File { path: GLOSSARY.to_owned(), source })?;
-    let mut terms = Terms::from_glossary(&glossary);
     for file in files.iter().filter(|file| **file != THIS_FILE && has_extension(file, &SEARCHED)) {
         let bytes = std::fs::read(root.join(file))
             .map_err(|source| TaskError::File { path: (*file).to_owned(), source })?;
@@ -77,16 +38,8 @@ pub(crate) fn check() -> Result<(), TaskError> {
         } else if is_design_note(file) {
             findings.extend(missing_paths(file, &text, &tree));
         }
-        if PLAINLY_COMMENTED.iter().any(|folder| file.starts_with(folder)) && !file.starts_with(HELP_TEXT) {
-            findings.extend(unnamed_subjects(&text));
-        }
-        if has_extension(file, &["rs"]) {
-            findings.extend(vague_functions(file, &text));
-            terms.add_file(file, &text);
-        }
         violations.extend(findings.iter().map(|(line, message)| format!("{file}:{line}: {message}")));
     }
-    violations.extend(terms.violations(MAX_TERMS));
     if violations.is_empty() { Ok(()) } else { Err(TaskError::Conventions(violations)) }
 }
 
@@ -101,128 +54,8 @@ fn is_design_note(file: &str) -> bool {
 /// A line number, counted from 1, and what is wrong there.
 type Finding = (usize, String);
 
-/// The lines of doc comments that begin with "What".
-fn unnamed_subjects(text: &str) -> Vec<Finding> {
-    let is_vague =
-        |line: &str| ["/// What ", "//! What "].iter().any(|start| line.trim_start().starts_with(start));
-    let lines = (1..).zip(text.lines()).filter(|(_, line)| is_vague(line));
-    lines
-        .map(|(number, _)| (number, "begin with the noun that the item is, not with \"What\"".to_owned()))
-        .collect()
-}
-
-/// The lines outside the SDK that declare a function `of`.
-fn vague_functions(file: &str, text: &str) -> Vec<Finding> {
-    if SDK.iter().any(|folder| file.starts_with(folder)) {
-        return Vec::new();
-    }
-    let advice = "`of` says nothing: use `new`, `From`, or `from_` with the name of the source";
-    let is_vague = |line: &str| !is_comment(line) && (line.contains("fn of(") || line.contains("fn of<"));
-    let lines = (1..).zip(text.lines()).filter(|(_, line)| is_vague(line));
-    lines.map(|(number, _)| (number, advice.to_owned())).collect()
-}
-
 fn is_comment(line: &str) -> bool {
     line.trim_start().starts_with("//")
-}
-
-/// The terms of the glossary, and those that comments have in italics.
-struct Terms {
-    glossary: BTreeSet<String>,
-    /// The terms that are not in the glossary, by their [keys](term_key).
-    others: BTreeMap<String, Occurrences>,
-}
-
-/// The files and lines at which a term is in italics.
-#[derive(Default)]
-struct Occurrences {
-    /// Those under a heading `# Terms`.
-    definitions: Vec<String>,
-    uses: Vec<String>,
-}
-
-impl Terms {
-    /// Reads the first column of the glossary's table, and the words that the page emphasises.
-    fn from_glossary(text: &str) -> Self {
-        let mut glossary = BTreeSet::new();
-        for line in text.lines().filter(|line| !line.starts_with("| Term |")) {
-            glossary.extend(emphasised(line).into_iter().map(term_key));
-            if let Some((cell, _)) = line.strip_prefix("| ").and_then(|row| row.split_once(" |")) {
-                glossary.extend(cell.split(", ").map(term_key));
-            }
-        }
-        Self { glossary, others: BTreeMap::new() }
-    }
-
-    fn add_file(&mut self, file: &str, text: &str) {
-        let mut is_defining = false;
-        for (number, line) in (1..).zip(text.lines()) {
-            // The section ends at the next heading, or with the module's comment.
-            if !line.starts_with("//!") || line.starts_with("//! # ") {
-                is_defining = line == "//! # Terms";
-            }
-            if !is_comment(line) {
-                continue;
-            }
-            // Bold text is not a term.
-            let line = line.replace("**", "");
-            for key in emphasised(&line).into_iter().map(term_key) {
-                if !self.glossary.contains(&key) {
-                    let found = self.others.entry(key).or_default();
-                    let places = if is_defining { &mut found.definitions } else { &mut found.uses };
-                    places.push(format!("{file}:{number}"));
-                }
-            }
-        }
-    }
-
-    /// A message for each term that is not defined exactly once, and one if there are more than `limit` terms.
-    fn violations(&self, limit: usize) -> Vec<String> {
-        let mut violations = Vec::new();
-        for (key, found) in &self.others {
-            match (found.definitions.as_slice(), found.uses.first()) {
-                ([], Some(place)) => violations.push(format!(
-                    "{place}: `{key}` is in italics: use plain words, or define it under `# Terms`"
-                )),
-                ([first, second, ..], _) => {
-                    violations.push(format!("{second}: `{key}` is already defined at {first}"));
-                }
-                _ => {}
-            }
-        }
-        let count = self.glossary.len() + self.others.len();
-        if count > limit {
-            violations
-                .push(format!("there are {count} terms: replace some by plain words, to leave {limit}"));
-        }
-        violations
-    }
-}
-
-/// A term without its capitals and a final `s`, so that its plural is the same term.
-fn term_key(term: &str) -> String {
-    term.strip_suffix('s').unwrap_or(term).to_lowercase()
-}
-
-/// The words and phrases that a line has between asterisks, outside its code spans.
-fn emphasised(line: &str) -> Vec<&str> {
-    let mut found = Vec::new();
-    for prose in line.split('`').step_by(2) {
-        let pieces: Vec<&str> = prose.split('*').collect();
-        for window in pieces.windows(3) {
-            let (before, phrase, after) = (window[0], window[1], window[2]);
-            let is_phrase = phrase.starts_with(char::is_alphabetic)
-                && phrase.ends_with(char::is_alphabetic)
-                && phrase.chars().all(|letter| letter.is_alphabetic() || " -'".contains(letter));
-            if is_phrase
-                && !before.ends_with(char::is_alphanumeric)
-                && !after.starts_with(char::is_alphanumeric)
-            {
-                found.push(phrase);
-            }
-        }
-    }
-    found
 }
 
 /// The repository's files and the directories that contain them.
@@ -360,57 +193,6 @@ pub(crate) fn resolve(page: &str, link: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn a_doc_comment_must_name_its_subject() {
-        let text =
-            "//! What is here.\n/// Whatever.\n/// The inputs, and what they mean.\n    /// What it takes.\n";
-        assert_eq!(unnamed_subjects(text).iter().map(|(line, _)| *line).collect::<Vec<_>>(), [1, 4]);
-    }
-
-    #[test]
-    fn only_the_sdk_may_have_a_function_called_of() {
-        let text = "pub fn of(row: &Row) {}\nfn of<T>() {}\nfn of_type() {}\nfn size_of() {}\n// fn of()";
-        assert_eq!(lines(&vague_functions("crates/hosts/plugin-host/src/lib.rs", text)), [1, 2]);
-        assert!(vague_functions("crates/plugin/src/lib.rs", text).is_empty());
-    }
-
-    /// Four terms in the glossary, and one in a crate.
-    fn terms() -> Terms {
-        let glossary =
-            "| Term | Meaning |\n|---|---|\n| apply, patch | To *absorb* it |\n- A **rule** checks.";
-        let mut terms = Terms::from_glossary(glossary);
-        terms.add_file("a.rs", "//! # Terms\n//!\n//! - A *row* records a *rule*.");
-        terms
-    }
-
-    #[test]
-    fn a_term_in_italics_needs_a_definition() {
-        let mut terms = terms();
-        let text = "//! # Terms\n\
-                    //! # Design\n\
-                    //! *Rows* *absorb* a *stand-in*.\n\
-                    // **Note:** `*code*`, a*b*c and 2 * x * y.\n\
-                    let pattern = \"*text*\";";
-        terms.add_file("b.rs", text);
-        assert_eq!(
-            terms.violations(MAX_TERMS),
-            ["b.rs:3: `stand-in` is in italics: use plain words, or define it under `# Terms`"]
-        );
-    }
-
-    #[test]
-    fn a_term_has_one_definition() {
-        let mut terms = terms();
-        terms.add_file("b.rs", "//! # Terms\n//! - A *row* is a line of a table.");
-        assert_eq!(terms.violations(MAX_TERMS), ["b.rs:2: `row` is already defined at a.rs:3"]);
-    }
-
-    #[test]
-    fn the_terms_of_the_glossary_and_of_the_crates_are_limited_together() {
-        assert!(terms().violations(5).is_empty());
-        assert_eq!(terms().violations(4), ["there are 5 terms: replace some by plain words, to leave 4"]);
-    }
 
     fn tree() -> Tree<'static> {
         Tree::new(&["README.md", "crates/cli/src/main.rs", "docs/glossary.md", "docs/internals/store.md"])

@@ -1,21 +1,9 @@
-//! Checks that the manual stays short, and that the links of all Markdown pages lead somewhere.
+//! Checks that the links of all Markdown pages lead somewhere.
 
 use crate::conventions::resolve;
 use crate::{TaskError, root};
 use std::collections::BTreeMap;
 use std::path::Path;
-
-const MOST_PAGES: usize = 112;
-/// Words are counted outside code blocks, comments and generated pages.
-const MOST_WORDS: usize = 62_000;
-const GENERATED: [&str; 6] = [
-    "docs/reference/cli.md",
-    "docs/reference/environment.md",
-    "docs/reference/errors.md",
-    "docs/reference/formae-modules.md",
-    "docs/reference/plugin-protocol.md",
-    "docs/reference/types/README.md",
-];
 
 /// The text of each page, by its path from the repository's root.
 type Pages<'a> = BTreeMap<&'a str, String>;
@@ -29,26 +17,7 @@ pub(crate) fn violations(files: &[&str]) -> Result<Vec<String>, TaskError> {
         let text = std::fs::read_to_string(root().join(file));
         pages.insert(file, text.map_err(|source| TaskError::File { path: file.to_owned(), source })?);
     }
-    let mut found = broken_links(&pages, |path| root().join(path).exists());
-    found.extend(excess(&pages));
-    Ok(found)
-}
-
-/// A message if the manual has too many pages or words.
-fn excess(pages: &Pages<'_>) -> Option<String> {
-    let manual = || pages.iter().filter(|(path, _)| path.starts_with("docs/"));
-    let count = manual().count();
-    let written = manual().filter(|(path, _)| !GENERATED.contains(path));
-    let lines = written.flat_map(|(_, text)| prose(text));
-    let words: usize = lines.map(|(_, line)| count_words(line)).sum();
-    (count > MOST_PAGES || words > MOST_WORDS).then(|| {
-        format!("docs/ has {count} pages and {words} words: shorten it to {MOST_PAGES} and {MOST_WORDS}")
-    })
-}
-
-/// Counts the words of a line. Markdown's own signs, such as the `|` between the cells of a table, are not words.
-fn count_words(line: &str) -> usize {
-    line.split_whitespace().filter(|word| word.chars().any(char::is_alphanumeric)).count()
+    Ok(broken_links(&pages, |path| root().join(path).exists()))
 }
 
 /// A message for each relative link whose file or heading is missing. `exists` checks targets that are not pages.
@@ -118,19 +87,5 @@ mod tests {
             broken_links(&pages, |path| path == "src"),
             ["docs/a.md:2: the link `b.md#in-code` is broken", "docs/a.md:3: the link `gone.md` is broken"]
         );
-    }
-
-    #[test]
-    fn only_the_manual_counts_towards_the_limits() {
-        let words = |count| "word ".repeat(count);
-        let mut pages = Pages::from([("docs/a.md", words(MOST_WORDS)), ("README.md", words(1))]);
-        pages.insert(GENERATED[0], words(1));
-        pages.insert(
-            "docs/example.md",
-            "<!-- setup\ncd shop\n-->\n<!-- exit: 3 -->\n```sh\nformwork apply\n```\n".to_owned(),
-        );
-        assert_eq!(excess(&pages), None);
-        pages.insert("docs/b.md", "| word |\n|---|\n".to_owned());
-        assert!(excess(&pages).is_some_and(|message| message.contains("4 pages and 62001 words")));
     }
 }

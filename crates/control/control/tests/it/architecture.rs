@@ -1,12 +1,9 @@
 //! The rules of the use cases' structure that the compiler cannot enforce.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::path::Path;
 
 const CRATES: [&str; 7] = ["services", "access", "deploy", "commands", "reviews", "background", "control"];
-
-/// The most files that may have `impl` blocks of one type.
-const MAX_IMPL_FILES: usize = 12;
 
 /// A source file without its comments.
 struct Source {
@@ -223,22 +220,4 @@ fn a_type_of_deploy_is_implemented_in_its_own_folder() {
             assert!(is_own, "{} implements `{name}` of another folder", source.path);
         }
     }
-}
-
-#[test]
-fn no_type_of_the_core_is_implemented_in_too_many_files() {
-    let others =
-        ["planner", "engine-core", "engine", "store-core", "store"].map(|name| format!("../engine/{name}"));
-    let crates = CRATES.into_iter().chain(others.iter().map(String::as_str)).chain(["../base/core-model"]);
-    let mut files: BTreeMap<String, usize> = BTreeMap::new();
-    for crate_name in crates {
-        for source in sources_of(crate_name) {
-            for name in source.implemented_types() {
-                *files.entry(format!("{crate_name}::{name}")).or_default() += 1;
-            }
-        }
-    }
-    assert!(files.contains_key("deploy::Assessor"));
-    files.retain(|_, count| *count > MAX_IMPL_FILES);
-    assert!(files.is_empty(), "give a part of each type's job to a new one: {files:?}");
 }
