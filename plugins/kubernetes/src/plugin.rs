@@ -26,6 +26,7 @@ use formwork_plugin::{
     TypeAbilities, UpdateRequest,
 };
 use formwork_secret::Redactor;
+use futures_util::future::BoxFuture;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use tokio::time::Instant;
 
@@ -74,11 +75,17 @@ impl KubernetesPlugin {
     }
 
     /// Opens a session whose requests end shortly before the call's deadline.
-    async fn connect(&self, context: &CallContext, config: &Secret<Json>) -> Result<Session, Failure> {
-        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-        let until = Duration::from_millis(u64::try_from(context.deadline.0).unwrap_or_default());
-        let left = until.saturating_sub(now + MARGIN).min(Duration::from_millis(POLL_LIMIT_MILLIS));
-        self.connections.open(config, Instant::now() + left).await
+    fn connect<'a>(
+        &'a self,
+        context: &'a CallContext,
+        config: &'a Secret<Json>,
+    ) -> BoxFuture<'a, Result<Session, Failure>> {
+        Box::pin(async move {
+            let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+            let until = Duration::from_millis(u64::try_from(context.deadline.0).unwrap_or_default());
+            let left = until.saturating_sub(now + MARGIN).min(Duration::from_millis(POLL_LIMIT_MILLIS));
+            self.connections.open(config, Instant::now() + left).await
+        })
     }
 }
 

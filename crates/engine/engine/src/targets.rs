@@ -19,6 +19,7 @@ use formwork_core_model::{
 };
 use formwork_engine_core::{SecretFill, SecretPiece};
 use formwork_plugin::ResourcePlugin;
+use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -87,38 +88,40 @@ impl TargetLocation {
 
     /// Resolves the configuration: renews its credentials, decrypts its own secrets and, if `references` allows that,
     /// fetches those of other resources.
-    async fn config_with(
-        &self,
-        observer: &Observer,
-        known: &SecretSlots,
+    fn config_with<'a>(
+        &'a self,
+        observer: &'a Observer,
+        known: &'a SecretSlots,
         references: SecretReferences,
-    ) -> Result<Config, Failure> {
-        match self {
-            Self::Only => Ok(Config::default()),
-            Self::Missing(name) => {
-                let message = format!("the target `{name}` does not exist");
-                Err(Failure::new(ErrorCode::ResourceNotFound, message))
-            }
-            Self::Target(stored) => {
-                let renewed = observer.renewed(stored).await;
-                let stored = stored.with_shown(&renewed);
-                let mut config = stored.secrets(observer, known).await?;
-                if references == SecretReferences::Allowed {
-                    // Boxed because this recurses: the object that supplies the secret is on a target too.
-                    Box::pin(stored.fetch_referenced_secrets(observer, &renewed, &mut config)).await?;
-                } else if let Some((path, ..)) = stored.referenced_secrets().first() {
-                    return Err(stored.unavailable(&format!(
+    ) -> BoxFuture<'a, Result<Config, Failure>> {
+        Box::pin(async move {
+            match self {
+                Self::Only => Ok(Config::default()),
+                Self::Missing(name) => {
+                    let message = format!("the target `{name}` does not exist");
+                    Err(Failure::new(ErrorCode::ResourceNotFound, message))
+                }
+                Self::Target(stored) => {
+                    let renewed = observer.renewed(stored).await;
+                    let stored = stored.with_shown(&renewed);
+                    let mut config = stored.secrets(observer, known).await?;
+                    if references == SecretReferences::Allowed {
+                        // Boxed because this recurses: the object that supplies the secret is on a target too.
+                        Box::pin(stored.fetch_referenced_secrets(observer, &renewed, &mut config)).await?;
+                    } else if let Some((path, ..)) = stored.referenced_secrets().first() {
+                        return Err(stored.unavailable(&format!(
                         "`{path}` refers to another resource's secret, so resources on this target cannot \
                          supply secrets to other targets"
                     )));
+                    }
+                    let properties = stored.filled(&config)?;
+                    Ok(Config {
+                        is_renewed: !renewed.is_empty(),
+                        ..Config::new(&stored.name, properties.into_exposed(), config.secrets)
+                    })
                 }
-                let properties = stored.filled(&config)?;
-                Ok(Config {
-                    is_renewed: !renewed.is_empty(),
-                    ..Config::new(&stored.name, properties.into_exposed(), config.secrets)
-                })
             }
-        }
+        })
     }
 }
 

@@ -5,6 +5,7 @@ use super::{confinement, oidc, program, transport};
 use crate::failure::{Cause, Failure};
 use crate::object::Identity as ObjectIdentity;
 use formwork_core_model::Json;
+use futures_util::future::BoxFuture;
 use http_body_util::{BodyExt as _, Limited};
 use kube::client::{AuthError, Body, ConfigExt as _};
 use kube::{Client, Config};
@@ -162,25 +163,28 @@ impl Session {
     }
 
     /// Sends a request. Only a write can fail with [`Cause::Unknown`].
-    pub(crate) async fn send(
+    pub(crate) fn send(
         &self,
         request: Result<hyper::Request<Vec<u8>>, kube::core::request::Error>,
-    ) -> Result<ApiResponse, Failure> {
-        let request = request.map_err(|error| Failure::new(Cause::Invalid, error.to_string()))?;
-        let is_dry_run = request.uri().query().is_some_and(|query| query.contains("dryRun=All"));
-        let writes = request.method() != hyper::Method::GET && !is_dry_run;
-        // The engine repeats a write, and shows that it waits.
-        let repeats = if writes { 0 } else { MAX_RETRIES };
-        for _ in 0..repeats {
-            let answer = self.send_once(request.clone(), false).await;
-            // Repeat only after a `Retry-After`, and only if the pause leaves time for the next response.
-            let pause = answer.as_ref().err().and_then(|failure| failure.retry_after);
-            let left = self.deadline.saturating_duration_since(Instant::now()).saturating_sub(TIME_TO_ANSWER);
-            let Some(pause) = pause.filter(|pause| *pause < left) else { return answer };
-            tracing::debug!(target: "formwork::wait", wait_ms = pause.as_millis(), "the cluster asks for a pause");
-            tokio::time::sleep(pause).await;
-        }
-        self.send_once(request, writes).await
+    ) -> BoxFuture<'_, Result<ApiResponse, Failure>> {
+        Box::pin(async move {
+            let request = request.map_err(|error| Failure::new(Cause::Invalid, error.to_string()))?;
+            let is_dry_run = request.uri().query().is_some_and(|query| query.contains("dryRun=All"));
+            let writes = request.method() != hyper::Method::GET && !is_dry_run;
+            // The engine repeats a write, and shows that it waits.
+            let repeats = if writes { 0 } else { MAX_RETRIES };
+            for _ in 0..repeats {
+                let answer = self.send_once(request.clone(), false).await;
+                // Repeat only after a `Retry-After`, and only if the pause leaves time for the next response.
+                let pause = answer.as_ref().err().and_then(|failure| failure.retry_after);
+                let left =
+                    self.deadline.saturating_duration_since(Instant::now()).saturating_sub(TIME_TO_ANSWER);
+                let Some(pause) = pause.filter(|pause| *pause < left) else { return answer };
+                tracing::debug!(target: "formwork::wait", wait_ms = pause.as_millis(), "the cluster asks for a pause");
+                tokio::time::sleep(pause).await;
+            }
+            self.send_once(request, writes).await
+        })
     }
 
     /// Sends a request once, within the limit on concurrent requests and the call's deadline.

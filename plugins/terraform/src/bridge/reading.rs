@@ -15,6 +15,7 @@ use crate::value::properties::{View, render};
 use formwork_core_model::reserved::{REMAINS, UNWATCHED};
 use formwork_model::{Json, NativeId, OMITTED_SECRETS, Secret};
 use formwork_plugin::{DataRequest, DataResult, Private, ReadRequest};
+use futures_util::future::BoxFuture;
 
 impl Bridge {
     /// An object's native id, properties and private bytes; `None` if it is gone. Without private bytes, the request's id may
@@ -110,16 +111,22 @@ impl Bridge {
     }
 
     /// Validates and reads a data source. The result includes its secrets, with their paths.
-    pub(super) async fn read_data_source(&self, request: &DataRequest) -> Result<DataResult, Failure> {
-        let DataRequest { resource_type, target_config, properties, secret_paths, .. } = request;
-        let (mut session, declared) =
-            self.session_for(resource_type, target_config, properties.expose(), &[], secret_paths).await?;
-        session.validate(&declared.config).await?;
-        let state = session.read_data(&declared.config).await?;
-        let rendered =
-            render(&session.kind.schema.block, &state, &declared.notes(&state).hidden, View::Unredacted);
-        let mut result = DataResult::new(Secret::new(rendered.json), rendered.secret_paths);
-        result.warnings = session.warnings;
-        Ok(result)
+    pub(super) fn read_data_source<'a>(
+        &'a self,
+        request: &'a DataRequest,
+    ) -> BoxFuture<'a, Result<DataResult, Failure>> {
+        Box::pin(async move {
+            let DataRequest { resource_type, target_config, properties, secret_paths, .. } = request;
+            let (mut session, declared) = self
+                .session_for(resource_type, target_config, properties.expose(), &[], secret_paths)
+                .await?;
+            session.validate(&declared.config).await?;
+            let state = session.read_data(&declared.config).await?;
+            let rendered =
+                render(&session.kind.schema.block, &state, &declared.notes(&state).hidden, View::Unredacted);
+            let mut result = DataResult::new(Secret::new(rendered.json), rendered.secret_paths);
+            result.warnings = session.warnings;
+            Ok(result)
+        })
     }
 }

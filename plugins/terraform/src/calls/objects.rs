@@ -15,6 +15,7 @@ use crate::wire::messages::{
 use formwork_model::{Json, NativeId};
 use formwork_plugin::Private;
 use formwork_rules::without_id_suffix;
+use futures_util::future::BoxFuture;
 use std::collections::BTreeMap;
 
 /// The most objects that one listing may have.
@@ -151,31 +152,34 @@ impl ProviderSession {
     }
 
     /// Imports and reads an object; `None` if there is none. Most providers notice that only in the read.
-    pub(crate) async fn import(&mut self, key: ImportKey) -> Result<Option<Object>, Failure> {
-        let (id, identity) = match key {
-            ImportKey::Id(id) => (id, Value::Null),
-            ImportKey::Identity(json) => (String::new(), self.parse_identity(&json)?),
-        };
-        let type_name = self.kind.name.clone();
-        let request = ImportRequest {
-            type_name,
-            id,
-            capabilities: CAPABILITIES,
-            identity: self.send_identity(&identity),
-        };
-        let response: ImportResponse = self.call(Method::Import, request).await?;
-        self.answers().check(&response.diagnostics)?;
-        // Some importers also return related objects of other types.
-        let Some(found) = response.objects.into_iter().find(|found| found.type_name == self.kind.name) else {
-            return Ok(None);
-        };
-        let state = self.receive(Method::Import, found.state.as_ref())?.without_unknowns();
-        if state.is_null() {
-            return Ok(None);
-        }
-        let identity = self.receive_identity(Method::Import, found.identity.as_ref(), &identity)?;
-        let state = self.with_local_options(state);
-        self.read(&Object { state, private: found.private, identity, ..Object::default() }).await
+    pub(crate) fn import(&mut self, key: ImportKey) -> BoxFuture<'_, Result<Option<Object>, Failure>> {
+        Box::pin(async move {
+            let (id, identity) = match key {
+                ImportKey::Id(id) => (id, Value::Null),
+                ImportKey::Identity(json) => (String::new(), self.parse_identity(&json)?),
+            };
+            let type_name = self.kind.name.clone();
+            let request = ImportRequest {
+                type_name,
+                id,
+                capabilities: CAPABILITIES,
+                identity: self.send_identity(&identity),
+            };
+            let response: ImportResponse = self.call(Method::Import, request).await?;
+            self.answers().check(&response.diagnostics)?;
+            // Some importers also return related objects of other types.
+            let Some(found) = response.objects.into_iter().find(|found| found.type_name == self.kind.name)
+            else {
+                return Ok(None);
+            };
+            let state = self.receive(Method::Import, found.state.as_ref())?.without_unknowns();
+            if state.is_null() {
+                return Ok(None);
+            }
+            let identity = self.receive_identity(Method::Import, found.identity.as_ref(), &identity)?;
+            let state = self.with_local_options(state);
+            self.read(&Object { state, private: found.private, identity, ..Object::default() }).await
+        })
     }
 
     /// An imported state with the defaults of the options that no read returns. Without them, any declaration plans an update.

@@ -40,6 +40,7 @@ use formwork_core_model::reserved::{
 use formwork_model::module_call::{ON_DESTROY, READS, RESOURCES};
 use formwork_model::{Json, NativeId, Secret, canonical_bytes, sha256_hex};
 use formwork_plugin::{HostPaths, Private};
+use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use serde::Deserialize;
 use serde_json::json;
@@ -621,114 +622,118 @@ impl Runner {
     }
 
     /// Runs `plan` with the flag `mode`, and converts its result into changes.
-    pub(super) async fn make_plan(
-        &self,
-        resolved: &ResolvedCall,
-        call: &Call,
-        mode: &str,
-    ) -> Result<ModulePlan, Failure> {
-        let stored = &resolved.stored;
-        let module = self.module(resolved, call)?.read_by(self.host(resolved).await?)?;
-        let manifest = module.manifest.clone();
-        let has_data_sources = outside::has_data_sources(&module);
-        let makes_reads = has_data_sources || module.mentions(&["plantimestamp"]);
-        let checked_path = self.fileset_check(resolved, &module)?;
-        let mut root = self.root(resolved, Some((module, call))).await?;
-        root.checked_path = checked_path;
-        let requests = Requests::new(resolved.config.expose(), stored, &self.0.providers)?;
-        let exclusions = Box::pin(self.exclusions(resolved, &root, &requests)).await?;
-        let is_deferred = has_data_sources && resolved.has_pending_dependencies && !manifest.is_root;
-        if is_deferred {
-            root.defer_reads();
-        }
-        if makes_reads {
-            let recorder = Recorder::new(resolved.shown_reads.as_ref(), &root.directory);
-            root.plan_time = recorder.reads().time;
-            root.recorder = Some(Arc::new(recorder));
-        }
-        if !resolved.adopted.is_empty() || !requests.import.is_empty() {
-            let imports = resolved.adopted.iter().chain(&requests.import);
-            root.configuration["import"] = imports
-                .map(|(address, id)| json!({ "to": format!("{}.{address}", super::CALL), "id": text(id) }))
-                .collect();
-        }
-        let mut workspace = Workspace::new(self.journal()?.directory(), &root, &stored.state, &[])?;
-        let out = format!("-out={PLAN}");
-        let requested = [requests.arguments(), requests.targets(&resolved.adopted), exclusions].concat();
-        let mut arguments = [&["plan", mode, out.as_str()][..], &QUIET].concat();
-        arguments.extend(requested.iter().map(String::as_str));
-        let mut activity = PlanActivity::default();
-        let ran = self
-            .run_read_only(resolved, &root, &workspace, &arguments, |document| activity.note(&document))
-            .await;
-        if let Some(alarm) = workspace.alarm.take() {
-            alarm.check(ran.as_ref().err())?;
-        }
-        let mut warnings = ran?;
-        warnings.extend(root.recorder.as_deref().and_then(Recorder::warning));
-        // A plan that changes nothing follows from the state, which saves the run of `show`.
-        let mut plan = Json::Null;
-        if activity.is_idle() {
-            plan = idle::plan_of(&stored.document());
-        } else {
-            self.run_read_only(resolved, &root, &workspace, &SHOW, |document| plan = document).await?;
-        }
-        check_plan(&plan, &root)?;
-        let type_outputs = Box::pin(self.unknown_outputs(resolved, &root, &workspace)).await;
-        super::as_is::unmasking::check_addresses(&plan, &root, stored, &self.0.providers)?;
-        if let Some(all) = plan.get_mut("resource_changes").and_then(Json::as_array_mut) {
-            all.retain(|planned| planned["address"] != PENDING);
-        }
-        let providers = self.0.providers.for_target(resolved.config.expose());
-        let file = workspace.plan()?;
-        let fresh = self.read_by_plan(stored, &mut root, &file)?;
-        let mut objects =
-            changes::of_objects(&plan, &root.secrets, |address, kind| providers.block_of(address, kind))?;
-        objects.extend(changes::of_actions(&plan, &root.secrets));
-        requests.check_replacements(&plan)?;
-        requests.check_targets(&plan)?;
-        requests.check_imports(&plan)?;
-        mark_imports(&plan, &resolved.adopted, &mut objects, &root.secrets, &providers);
-        let mut sent = stored.sent_secrets();
-        call.add_secrets(&mut sent);
-        if let Some(as_is) = &root.as_is {
-            sent.extend(&as_is.variables.secrets);
-        }
-        sent.add_all(caller::secrets(&root));
-        sent.share_public(&root.secrets);
-        let value = |name: &str| plan["output_changes"][name]["after"].clone();
-        let mut outputs = stored.outputs_from(&manifest, &self.0.providers, sent, value);
-        let skipped_outputs = requests.is_partial().then(|| SkippedOutputs::from_plan(&plan, &outputs));
-        if let Some(skipped) = &skipped_outputs {
-            skipped.keep(&stored.outputs, &mut outputs);
-            warnings.retain(|warning| !warning.contains(super::targeting::WARNING));
-        }
-        let typed = plan["planned_values"]["outputs"].as_object().into_iter().flatten();
-        let output_types = typed.map(|(name, output)| (name.clone(), output["type"].clone())).collect();
-        let exchanges = root.recorder.as_deref().map_or_default(Recorder::exchanges);
-        let data_block = |address: &str, kind: &str| providers.data_block_of(address, kind);
-        Ok(ModulePlan {
-            state: fresh
-                .map_or_else(|| stored.state.clone(), |fresh| resolved.state_after_read(fresh, &objects)),
-            objects,
-            deferred_reads: super::deferred::of_plan(
-                &plan,
-                &stored.read_arguments,
-                &root.secrets,
-                data_block,
-            ),
-            finished_reads: read_arguments::of_plan(&plan, &exchanges, data_block),
-            exchanges,
-            type_outputs,
-            output_types,
-            reads: root.recorder.as_deref().map(Recorder::reads),
-            is_deferred,
-            output_changes: changes::of_outputs(&plan, &stored.outputs, &outputs),
-            outputs,
-            skipped_outputs,
-            file,
-            warnings,
-            secrets: root.secrets.clone(),
+    pub(super) fn make_plan<'a>(
+        &'a self,
+        resolved: &'a ResolvedCall,
+        call: &'a Call,
+        mode: &'a str,
+    ) -> BoxFuture<'a, Result<ModulePlan, Failure>> {
+        Box::pin(async move {
+            let stored = &resolved.stored;
+            let module = self.module(resolved, call)?.read_by(self.host(resolved).await?)?;
+            let manifest = module.manifest.clone();
+            let has_data_sources = outside::has_data_sources(&module);
+            let makes_reads = has_data_sources || module.mentions(&["plantimestamp"]);
+            let checked_path = self.fileset_check(resolved, &module)?;
+            let mut root = self.root(resolved, Some((module, call))).await?;
+            root.checked_path = checked_path;
+            let requests = Requests::new(resolved.config.expose(), stored, &self.0.providers)?;
+            let exclusions = Box::pin(self.exclusions(resolved, &root, &requests)).await?;
+            let is_deferred = has_data_sources && resolved.has_pending_dependencies && !manifest.is_root;
+            if is_deferred {
+                root.defer_reads();
+            }
+            if makes_reads {
+                let recorder = Recorder::new(resolved.shown_reads.as_ref(), &root.directory);
+                root.plan_time = recorder.reads().time;
+                root.recorder = Some(Arc::new(recorder));
+            }
+            if !resolved.adopted.is_empty() || !requests.import.is_empty() {
+                let imports = resolved.adopted.iter().chain(&requests.import);
+                root.configuration["import"] = imports
+                    .map(
+                        |(address, id)| json!({ "to": format!("{}.{address}", super::CALL), "id": text(id) }),
+                    )
+                    .collect();
+            }
+            let mut workspace = Workspace::new(self.journal()?.directory(), &root, &stored.state, &[])?;
+            let out = format!("-out={PLAN}");
+            let requested = [requests.arguments(), requests.targets(&resolved.adopted), exclusions].concat();
+            let mut arguments = [&["plan", mode, out.as_str()][..], &QUIET].concat();
+            arguments.extend(requested.iter().map(String::as_str));
+            let mut activity = PlanActivity::default();
+            let ran = self
+                .run_read_only(resolved, &root, &workspace, &arguments, |document| activity.note(&document))
+                .await;
+            if let Some(alarm) = workspace.alarm.take() {
+                alarm.check(ran.as_ref().err())?;
+            }
+            let mut warnings = ran?;
+            warnings.extend(root.recorder.as_deref().and_then(Recorder::warning));
+            // A plan that changes nothing follows from the state, which saves the run of `show`.
+            let mut plan = Json::Null;
+            if activity.is_idle() {
+                plan = idle::plan_of(&stored.document());
+            } else {
+                self.run_read_only(resolved, &root, &workspace, &SHOW, |document| plan = document).await?;
+            }
+            check_plan(&plan, &root)?;
+            let type_outputs = Box::pin(self.unknown_outputs(resolved, &root, &workspace)).await;
+            super::as_is::unmasking::check_addresses(&plan, &root, stored, &self.0.providers)?;
+            if let Some(all) = plan.get_mut("resource_changes").and_then(Json::as_array_mut) {
+                all.retain(|planned| planned["address"] != PENDING);
+            }
+            let providers = self.0.providers.for_target(resolved.config.expose());
+            let file = workspace.plan()?;
+            let fresh = self.read_by_plan(stored, &mut root, &file)?;
+            let mut objects =
+                changes::of_objects(&plan, &root.secrets, |address, kind| providers.block_of(address, kind))?;
+            objects.extend(changes::of_actions(&plan, &root.secrets));
+            requests.check_replacements(&plan)?;
+            requests.check_targets(&plan)?;
+            requests.check_imports(&plan)?;
+            mark_imports(&plan, &resolved.adopted, &mut objects, &root.secrets, &providers);
+            let mut sent = stored.sent_secrets();
+            call.add_secrets(&mut sent);
+            if let Some(as_is) = &root.as_is {
+                sent.extend(&as_is.variables.secrets);
+            }
+            sent.add_all(caller::secrets(&root));
+            sent.share_public(&root.secrets);
+            let value = |name: &str| plan["output_changes"][name]["after"].clone();
+            let mut outputs = stored.outputs_from(&manifest, &self.0.providers, sent, value);
+            let skipped_outputs = requests.is_partial().then(|| SkippedOutputs::from_plan(&plan, &outputs));
+            if let Some(skipped) = &skipped_outputs {
+                skipped.keep(&stored.outputs, &mut outputs);
+                warnings.retain(|warning| !warning.contains(super::targeting::WARNING));
+            }
+            let typed = plan["planned_values"]["outputs"].as_object().into_iter().flatten();
+            let output_types = typed.map(|(name, output)| (name.clone(), output["type"].clone())).collect();
+            let exchanges = root.recorder.as_deref().map_or_default(Recorder::exchanges);
+            let data_block = |address: &str, kind: &str| providers.data_block_of(address, kind);
+            Ok(ModulePlan {
+                state: fresh
+                    .map_or_else(|| stored.state.clone(), |fresh| resolved.state_after_read(fresh, &objects)),
+                objects,
+                deferred_reads: super::deferred::of_plan(
+                    &plan,
+                    &stored.read_arguments,
+                    &root.secrets,
+                    data_block,
+                ),
+                finished_reads: read_arguments::of_plan(&plan, &exchanges, data_block),
+                exchanges,
+                type_outputs,
+                output_types,
+                reads: root.recorder.as_deref().map(Recorder::reads),
+                is_deferred,
+                output_changes: changes::of_outputs(&plan, &stored.outputs, &outputs),
+                outputs,
+                skipped_outputs,
+                file,
+                warnings,
+                secrets: root.secrets.clone(),
+            })
         })
     }
 

@@ -14,6 +14,7 @@ use crate::wire::{Method, Protocol, STDIO_PATH};
 use formwork_model::OperationId;
 use formwork_plugin::Scope;
 use formwork_sandbox::{Revision, Sandbox};
+use futures_util::future::BoxFuture;
 use prost::Message;
 use prost::bytes::Bytes;
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt};
@@ -423,10 +424,12 @@ impl SupervisedChild {
     }
 
     /// The exit status as text, if the process has ended or ends within `time`.
-    async fn exit_within(&self, time: Duration) -> Option<String> {
-        let mut exit = self.exit.clone();
-        let how = timeout(time, exit.wait_for(Option::is_some)).await.ok()?.ok()?;
-        how.clone()
+    fn exit_within(&self, time: Duration) -> BoxFuture<'_, Option<String>> {
+        Box::pin(async move {
+            let mut exit = self.exit.clone();
+            let how = timeout(time, exit.wait_for(Option::is_some)).await.ok()?.ok()?;
+            how.clone()
+        })
     }
 
     async fn kill(&self) {

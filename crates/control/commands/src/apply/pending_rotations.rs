@@ -28,7 +28,7 @@ impl ApplyPlanner {
         request: &'a ApplyForma,
     ) -> Result<(PreparedPlan, CommandChecks<'a>), ControlError> {
         let mut choice = RotationChoice::default();
-        let mut planned = Box::pin(self.prepare_forma(caller, project, request, &mut choice)).await?;
+        let mut planned = self.prepare_forma(caller, project, request, &mut choice).await?;
         let mut accepted = BTreeSet::new();
         let mut warnings = Vec::new();
         let mut open = choice.left_out;
@@ -51,7 +51,7 @@ impl ApplyPlanner {
         }
         if !accepted.is_empty() {
             let mut choice = RotationChoice::from_accepted(accepted);
-            planned = Box::pin(self.prepare_forma(caller, project, request, &mut choice)).await?;
+            planned = self.prepare_forma(caller, project, request, &mut choice).await?;
         }
         let (mut prepared, checks) = planned;
         prepared.warnings.extend(warnings);
@@ -88,7 +88,7 @@ impl ApplyPlanner {
         // The request's own authorisation must not gain the effects of a rotation that is postponed.
         let caller = &self.planner.authorise(principal, project, Purpose::Plan, &request.forma).await?;
         let mut choice = RotationChoice::from_accepted(generators.clone());
-        let preview = match Box::pin(self.prepare_forma(caller, project, &request, &mut choice)).await {
+        let preview = match self.prepare_forma(caller, project, &request, &mut choice).await {
             Ok((prepared, checks)) => {
                 let request = AssessRequest { caller, options: &request.options, intent: Intent::Preview };
                 self.pipeline.assessor.assess(prepared, request, &checks).await

@@ -46,6 +46,7 @@ use formwork_services::error::ControlError;
 use formwork_services::log::Stage;
 use formwork_services::services::Services;
 use formwork_store_core::ObjectWrite;
+use futures_util::future::BoxFuture;
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -122,21 +123,23 @@ impl ApplyPlanner {
     }
 
     /// Reads the live state and plans.
-    pub(crate) async fn prepare_forma<'a>(
+    pub(crate) fn prepare_forma<'a: 'call, 'call>(
         &'a self,
-        caller: &AuthorisedCaller,
-        project: &ProjectId,
+        caller: &'call AuthorisedCaller,
+        project: &'call ProjectId,
         request: &'a ApplyForma,
-        rotations: &mut RotationChoice,
-    ) -> Result<(PreparedPlan, CommandChecks<'a>), ControlError> {
-        let _phase = progress::enter(Phase::Planning);
-        let (selected, targets) = Box::pin(self.select(caller, project, request)).await?;
-        let declared = Box::pin(self.declare(caller, &selected, targets)).await?;
-        let loaded = Box::pin(self.load(caller, &selected, declared)).await?;
-        let completed = Box::pin(self.complete(caller, &selected, loaded, rotations)).await?;
-        let planned = Box::pin(self.plan(caller, &selected, completed)).await?;
-        let recorded = Box::pin(self.record(caller, &selected, planned)).await?;
-        Box::pin(self.prepare(caller, request, recorded)).await
+        rotations: &'call mut RotationChoice,
+    ) -> BoxFuture<'call, Result<(PreparedPlan, CommandChecks<'a>), ControlError>> {
+        Box::pin(async move {
+            let _phase = progress::enter(Phase::Planning);
+            let (selected, targets) = Box::pin(self.select(caller, project, request)).await?;
+            let declared = Box::pin(self.declare(caller, &selected, targets)).await?;
+            let loaded = Box::pin(self.load(caller, &selected, declared)).await?;
+            let completed = Box::pin(self.complete(caller, &selected, loaded, rotations)).await?;
+            let planned = Box::pin(self.plan(caller, &selected, completed)).await?;
+            let recorded = Box::pin(self.record(caller, &selected, planned)).await?;
+            Box::pin(self.prepare(caller, request, recorded)).await
+        })
     }
 
     /// Plans a forma without its dependents in other stacks, and resolves its outputs against that plan.

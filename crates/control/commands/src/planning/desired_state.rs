@@ -192,20 +192,22 @@ impl FormaPlanner {
     }
 
     /// Plans with the opinions of providers. Their responses are cached for the next plan of the same input.
-    pub(crate) async fn consulted_plan(
-        &self,
-        caller: &AuthorisedCaller,
-        input: &mut FormaPlanInput,
-    ) -> Result<PlanOutput, ControlError> {
-        Box::pin(self.prepare_generated(input)).await?;
-        let error = match self.read_and_plan(caller, input, &mut |_| Ok(())).await? {
-            Ok(mut planning) => {
-                planning.secrets.append(&mut input.rotations.texts);
-                return Ok(planning);
-            }
-            Err(found) => safeguards::unplannable(&found),
-        };
-        Err(self.with_stack_hints(caller, input, error).await)
+    pub(crate) fn consulted_plan<'a>(
+        &'a self,
+        caller: &'a AuthorisedCaller,
+        input: &'a mut FormaPlanInput,
+    ) -> BoxFuture<'a, Result<PlanOutput, ControlError>> {
+        Box::pin(async move {
+            Box::pin(self.prepare_generated(input)).await?;
+            let error = match self.read_and_plan(caller, input, &mut |_| Ok(())).await? {
+                Ok(mut planning) => {
+                    planning.secrets.append(&mut input.rotations.texts);
+                    return Ok(planning);
+                }
+                Err(found) => safeguards::unplannable(&found),
+            };
+            Err(self.with_stack_hints(caller, input, error).await)
+        })
     }
 
     /// Consults providers, and plans again for as long as planning needs objects whose reads were deferred. `after_reads`

@@ -34,6 +34,7 @@ use attachment::Route;
 use formwork_core_model::reserved::REQUEST;
 use formwork_model::{Json, OperationId, ProjectId, Secret};
 use formwork_plugin::CallContext;
+use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use peers::Peers;
 use processes::Processes;
@@ -124,21 +125,28 @@ impl Proxies {
     }
 
     /// A proxy for a run; `None` if the program has to start the providers itself. `directory` is the plugin's own.
-    pub(super) async fn open(&self, root: &Root, sharing: &Sharing, directory: &Path) -> Option<Proxy> {
-        if root.providers.is_empty() {
-            return None;
-        }
-        // The program skips this check for a provider that it does not start, so it is left to report a mismatch.
-        if root.checks_versions && !versions::are_met(root) {
-            tracing::info!(
-                "a module's run starts its own providers: their versions may not meet its constraints"
-            );
-            return None;
-        }
-        let opened = self.try_open(root, sharing, directory).await;
-        opened
-            .inspect_err(|failure| tracing::info!("a module's run starts its own providers: {failure}"))
-            .ok()
+    pub(super) fn open<'a>(
+        &'a self,
+        root: &'a Root,
+        sharing: &'a Sharing,
+        directory: &'a Path,
+    ) -> BoxFuture<'a, Option<Proxy>> {
+        Box::pin(async move {
+            if root.providers.is_empty() {
+                return None;
+            }
+            // The program skips this check for a provider that it does not start, so it is left to report a mismatch.
+            if root.checks_versions && !versions::are_met(root) {
+                tracing::info!(
+                    "a module's run starts its own providers: their versions may not meet its constraints"
+                );
+                return None;
+            }
+            let opened = self.try_open(root, sharing, directory).await;
+            opened
+                .inspect_err(|failure| tracing::info!("a module's run starts its own providers: {failure}"))
+                .ok()
+        })
     }
 
     /// Opens a socket for each provider of the run, and starts serving it.
