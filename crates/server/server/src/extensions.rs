@@ -179,8 +179,10 @@ fn problem(spec: &RouteSpec) -> Option<&'static str> {
     let is_file = spec.admission.is_file();
     if !path.split('/').enumerate().all(|(index, segment)| is_segment(segment, is_file && index == last)) {
         Some("each segment must be literal or `{name}`; only a file route may end in `{*name}`")
-    } else if !spec.admission.is_versioned() && (first == "api" || first.starts_with('{')) {
-        Some("a path outside `/api/v1` must begin with a literal segment other than `api`")
+    } else if first.starts_with('{') {
+        Some("its path must begin with a literal segment")
+    } else if !spec.admission.is_versioned() && first == "api" {
+        Some("a path outside `/api/v1` must not begin with `/api`")
     } else if is_file && spec.method != Method::GET {
         Some("a file route must use `GET`")
     } else if spec.admission == Admission::PublicFile && spec.permission.is_some() {

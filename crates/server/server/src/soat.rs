@@ -2,24 +2,19 @@
 //! another shape or meaning in SOAT, the answer has SOAT's. Only the address tells those clients from others.
 
 use crate::failure::ApiFailure;
-use axum::Router;
 use axum::body::Body;
 use axum::extract::Request;
 use axum::http::{Method, Uri, header};
-use axum::middleware::{Next, from_fn};
+use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use formwork_core_model::Json;
 use serde_json::json;
 
 const PREFIX: &str = "/soat";
 
-/// Adds the routes below the prefix. It is removed before `api` routes a request, so every guard sees the usual path.
-pub(crate) fn serve_beside(api: Router) -> Router {
-    Router::new().fallback_service(api).layer(from_fn(translate))
-}
-
-/// Removes the prefix from a request's path, and reshapes the response where SOAT's differs.
-async fn translate(mut request: Request, next: Next) -> Response {
+/// Removes the prefix from a request's path, and reshapes the response where SOAT's differs. It runs before the request is
+/// routed, so every guard sees the usual path.
+pub(crate) async fn translate(mut request: Request, next: Next) -> Response {
     let Some(uri) = usual_uri(request.method(), request.uri()) else { return next.run(request).await };
     let reshape = reshaper(uri.path());
     *request.uri_mut() = uri;

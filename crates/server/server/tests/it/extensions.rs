@@ -175,6 +175,7 @@ fn an_invalid_route_is_an_error() {
         (Method::GET, "/api/v1/projects", Admission::PublicFile),
         (Method::POST, "/api/v2/hooks", Admission::Stranger),
         (Method::GET, "/{*anything}", Admission::PublicFile),
+        (Method::GET, "/{tenant}/things", Admission::Prompt),
         (Method::POST, "/ui/", Admission::PublicFile),
         (Method::GET, "ui", Admission::File),
         (Method::GET, "/ui/{*file}/more", Admission::File),
