@@ -36,6 +36,8 @@ pub(crate) struct MaybeForma {
     pub(crate) property: Vec<Assignment>,
     #[command(flatten)]
     pub(crate) var_files: VarFiles,
+    #[arg(skip)]
+    pub(crate) unchecked_flags: super::UncheckedFlags,
 }
 
 /// The user's decisions on creates whose outcome is unknown.

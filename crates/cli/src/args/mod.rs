@@ -124,6 +124,7 @@ pub(crate) use plugin::{
     PluginTest, PluginUninstall, PluginVerify, Schema, SchemaDiff,
 };
 pub(crate) use project::{Init, Project};
+pub(crate) use properties::UncheckedFlags;
 pub(crate) use provider::Provider;
 #[cfg(feature = "terraform")]
 pub(crate) use provider::{ProviderAdd, ProviderInstall, ProviderRemove, ProviderSources, ProviderUpgrade};

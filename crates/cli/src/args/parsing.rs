@@ -2,12 +2,12 @@
 
 use super::family::{Family, family};
 use super::{
-    Agent, Command, Global, Parameter, Static, Status, common_flags, emergency, eval_limits, flag_groups,
-    formae_habits, help, lock_timeout, only_pkl, other_tools, parallelism, properties, resource,
+    Agent, Command, Global, Parameter, Static, Status, UncheckedFlags, common_flags, emergency, eval_limits,
+    flag_groups, formae_habits, help, lock_timeout, only_pkl, other_tools, parallelism, properties, resource,
     review_source, routed, soat_names, spelling, subjects, terraform_flags, timings, verbs,
 };
 use clap::error::{ContextKind, ContextValue};
-use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand as _};
+use clap::{ArgMatches, Args as _, CommandFactory as _, FromArgMatches as _, Parser, Subcommand as _};
 use formwork_core_model::Suggest;
 use std::ffi::OsString;
 use std::path::Path;
@@ -39,7 +39,25 @@ pub(crate) fn command_tree() -> clap::Command {
 
 /// The commands that have a derived type.
 fn static_tree() -> clap::Command {
-    lock_timeout::add_flag(timings::add_flag(eval_limits::add_flags(review_source::add_flag(Cli::command()))))
+    with_shared_flags(Cli::command())
+}
+
+/// Adds the flags that several commands share.
+fn with_shared_flags(tree: clap::Command) -> clap::Command {
+    lock_timeout::add_flag(timings::add_flag(eval_limits::add_flags(review_source::add_flag(tree))))
+}
+
+/// A tree that has only the command with this name, and no help pages.
+fn tree_of_command(name: &str) -> Option<clap::Command> {
+    let root = clap::Command::new("formwork").disable_help_subcommand(true);
+    let tree = if Static::has_subcommand(name) {
+        let command = Static::augment_subcommands(root.clone()).find_subcommand(name)?.clone();
+        with_shared_flags(root.subcommand(command))
+    } else {
+        let command = resource::add_commands(root.clone()).find_subcommand(name)?.clone();
+        root.subcommand(command)
+    };
+    Some(common_flags::add_json(Global::augment_args(tree)))
 }
 
 /// The command tree that parses `line`, for the program's name (`formwork` or `soat`), with `page` as its help.
@@ -95,6 +113,9 @@ pub(crate) fn parse(
     soat_names::plain_force(&mut line);
     soat_names::ask_to_configure(family, &mut line);
     let page = help::take_topic(&mut line);
+    if let Some(invocation) = parse_quickly(&line) {
+        return Ok(invocation);
+    }
     let tree = tree_for(&line, family, page);
     let (mut tree, parameters) = properties::prepare(tree, &mut line, parameters_of)?;
     // A usage error gets a tip if the line has a command or a flag of another tool.
@@ -102,6 +123,27 @@ pub(crate) fn parse(
     let matches = matches.map_err(|error| other_tools::with_tip(fewer_suggestions(error), &tree, &line));
     let matches = matches.map_err(|error| terraform_flags::with_tip(error, &tree, &line));
     let matches = matches.map_err(|error| formae_habits::with_tip(error, &line))?;
+    invocation_from(&matches, &mut tree, &parameters)
+}
+
+/// Parses a valid line that begins with its command. It builds no help page, adds no flag to another command, and evaluates
+/// no forma, which saves a tenth of a short command's time. Help, usage errors and the flags of properties are left to the
+/// whole tree.
+fn parse_quickly(line: &[OsString]) -> Option<Invocation> {
+    let name = line.get(1)?.to_str().filter(|word| !word.starts_with('-'))?;
+    let mut tree = tree_of_command(name)?;
+    let unchecked = UncheckedFlags::find(line, &tree)?;
+    let matches = tree.try_get_matches_from_mut(line).ok()?;
+    let mut invocation = invocation_from(&matches, &mut tree, &[]).ok()?;
+    unchecked.leave_to(&mut invocation.command).then_some(invocation)
+}
+
+/// Reads the line that `tree` has matched. `parameters` are the properties that it has flags for.
+fn invocation_from(
+    matches: &ArgMatches,
+    tree: &mut clap::Command,
+    parameters: &[Parameter],
+) -> Result<Invocation, clap::Error> {
     // Generated commands have no derived type, so they are read from the matches directly.
     if let Some((name, sub)) = matches.subcommand()
         && !Static::has_subcommand(name)
@@ -113,20 +155,20 @@ pub(crate) fn parse(
         let global = Global { command: name.to_owned(), json, ..Global::from_arg_matches(sub)? };
         return Ok(Invocation { global, command });
     }
-    let mut cli = Cli::from_arg_matches(&matches).map_err(|error| error.format(&mut tree))?;
+    let mut cli = Cli::from_arg_matches(matches).map_err(|error| error.format(tree))?;
     // These flags were added to the tree at run time, so the derived parser has not read them.
-    cli.global.eval_limits = eval_limits::parsed(&matches);
-    cli.global.lock_timeout = lock_timeout::parsed(&matches);
-    cli.global.parallelism = parallelism::parsed(&matches);
-    cli.global.emergency = emergency::parsed(&matches);
-    let timings = timings::parsed(&matches);
+    cli.global.eval_limits = eval_limits::parsed(matches);
+    cli.global.lock_timeout = lock_timeout::parsed(matches);
+    cli.global.parallelism = parallelism::parsed(matches);
+    cli.global.emergency = emergency::parsed(matches);
+    let timings = timings::parsed(matches);
     cli.global.plans = timings.is_some();
     cli.global.timings = timings == Some(true);
-    cli.global.review_source = review_source::parsed(&matches);
-    cli.global.message = lock_timeout::message(&matches);
+    cli.global.review_source = review_source::parsed(matches);
+    cli.global.message = lock_timeout::message(matches);
     matches.subcommand_name().unwrap_or_default().clone_into(&mut cli.global.command);
-    cli.global.json = common_flags::asks_for_json(&matches, &cli.global.command);
-    properties::take(&mut cli.command, &matches, &parameters);
+    cli.global.json = common_flags::asks_for_json(matches, &cli.global.command);
+    properties::take(&mut cli.command, matches, parameters);
     // `status agent` is an older name for `server status`.
     if let Static::Status(Status::Agent(output)) = cli.command {
         cli.command = Static::Agent(Agent::Status(output));
@@ -183,6 +225,21 @@ mod tests {
                 assert!(!taken, "`{}` of `{}`", own.get_id(), command.get_name());
             }
             commands.extend(command.get_subcommands());
+        }
+    }
+
+    #[test]
+    fn a_command_has_the_same_arguments_alone_as_in_the_whole_tree() {
+        fn arguments(command: &clap::Command) -> Vec<String> {
+            let own = command.get_arguments().map(|arg| format!("{arg:?}"));
+            own.chain(command.get_subcommands().flat_map(arguments)).collect()
+        }
+        let whole = command_tree();
+        for name in ["apply", "review", "state", "create-formation", "create-agent", "list-agents"] {
+            let alone = tree_of_command(name).expect(name);
+            assert!(alone.get_arguments().eq(whole.get_arguments()), "{name}");
+            let [alone, whole] = [&alone, &whole].map(|tree| tree.find_subcommand(name).expect(name));
+            assert_eq!(arguments(alone), arguments(whole), "{name}");
         }
     }
 

@@ -54,6 +54,102 @@ const OF_ROOTS: [&str; 3] = ["since", "workspace", "backend-config"];
 /// formae's flag for the file, which is dropped from the line.
 const FILE_FLAG: &str = "forma-file";
 
+/// The commands that compare their flags with the properties of the forma that they have evaluated.
+const CHECKING_COMMANDS: [&str; 3] = ["plan", "apply", "destroy"];
+
+/// The flags for which that is early enough: with them, a command evaluates its forma before it plans. Like any error in
+/// a forma, a clash is then found only after interrupted operations have been settled.
+const CHECKED_LATER: [&str; 14] = [
+    "dry-run",
+    "exclude",
+    "format",
+    "json",
+    "lock-timeout",
+    "message",
+    "only",
+    "out",
+    "parallelism",
+    "refresh",
+    "replace",
+    "submit",
+    "timings",
+    "var-file",
+];
+
+/// Built-in flags of a line, which are an error if the forma has properties of the same names. The command checks that
+/// with its own evaluation, which saves one for the parser.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct UncheckedFlags {
+    command: &'static str,
+    names: Vec<String>,
+    /// The forma whose properties they must not clash with.
+    file: Option<PathBuf>,
+}
+
+/// A flag that is both a property and a built-in flag.
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "`--{flag}` is both a variable of the forma and a flag of `{command}`. To set the variable, pass \
+     `-p {property}=VALUE`. For the flag, pass `--{OWN}{flag}`"
+)]
+pub(crate) struct Clash {
+    command: &'static str,
+    flag: String,
+    property: String,
+}
+
+impl From<Clash> for clap::Error {
+    fn from(clash: Clash) -> Self {
+        Self::raw(ErrorKind::ArgumentConflict, format!("{clash}\n"))
+    }
+}
+
+impl UncheckedFlags {
+    /// Finds those of a line; `None` if the line can be parsed only with the forma's properties.
+    pub(super) fn find(line: &[OsString], tree: &Command) -> Option<Self> {
+        let Some(found) = FormaLine::find(line, tree) else { return Some(Self::default()) };
+        let mut given = found.given_flags(line, tree);
+        given.names.retain(|name| !is_reserved(name));
+        given.file = found.file(line, tree).or_else(|| found.default_file(line, tree));
+        if given.is_empty() || given.file.is_none() {
+            return Some(Self::default());
+        }
+        let can_wait = given.names.iter().all(|name| CHECKED_LATER.contains(&name.as_str()));
+        (can_wait && CHECKING_COMMANDS.contains(&found.name)).then_some(given)
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.names.is_empty()
+    }
+
+    /// Fails if one of these properties has the name of a flag.
+    pub(crate) fn check(&self, parameters: &[Parameter]) -> Result<(), Clash> {
+        for flag in &self.names {
+            if let Some(parameter) = parameters.iter().find(|parameter| kebab(&parameter.flag) == *flag) {
+                return Err(Clash {
+                    command: self.command,
+                    flag: flag.clone(),
+                    property: parameter.flag.clone(),
+                });
+            }
+        }
+        Ok(())
+    }
+
+    /// Hands them to the command that checks them. Returns `false` if that has another file, as when the `prod` in
+    /// `--timings prod` is meant as the value of a property.
+    pub(super) fn leave_to(self, command: &mut super::Command) -> bool {
+        let forma = match command {
+            super::Command::Static(Static::Apply(arguments)) => &mut arguments.forma,
+            super::Command::Static(Static::Destroy(arguments)) => &mut arguments.forma,
+            _ => return self.is_empty(),
+        };
+        let is_checked = self.is_empty() || self.file == forma.file;
+        forma.unchecked_flags = self;
+        is_checked
+    }
+}
+
 /// One of the commands that take a forma, on a command line.
 struct FormaLine {
     name: &'static str,
@@ -95,7 +191,7 @@ pub(super) fn prepare(
         .into_iter()
         .partition(|parameter| found.has_meaning(&kebab(&parameter.flag), named.as_deref()));
     let tree = tree.mut_subcommand(found.name, |command| command.args(parameters.iter().map(property_flag)));
-    found.reject_clashes(line, &tree, &clashing)?;
+    found.given_flags(line, &tree).check(&clashing)?;
     found.rewrite(line, &tree, &parameters, file.as_deref());
     Ok((tree, parameters))
 }
@@ -194,30 +290,17 @@ impl FormaLine {
         Some(PathBuf::from(DEFAULT_FORMA)).filter(|file| !names_source && file.is_file())
     }
 
-    /// Fails if the line has the flag of one of these properties, other than as the value of another flag.
-    fn reject_clashes(
-        &self,
-        line: &[OsString],
-        tree: &Command,
-        clashing: &[Parameter],
-    ) -> Result<(), clap::Error> {
+    /// The long flags on the line, without the words that are the value of another flag.
+    fn given_flags(&self, line: &[OsString], tree: &Command) -> UncheckedFlags {
+        let mut names = Vec::new();
         let mut words = line[self.start..].iter().take_while(|word| *word != "--");
         while let Some(word) = words.next() {
-            let is_given = |parameter: &&Parameter| long_name(word) == Some(&kebab(&parameter.flag));
-            if let Some(parameter) = clashing.iter().find(is_given) {
-                let flag = kebab(&parameter.flag);
-                let message = format!(
-                    "`--{flag}` is both a variable of the forma and a flag of `{}`. To set the variable, pass \
-                     `-p {}=VALUE`. For the flag, pass `--{OWN}{flag}`\n",
-                    self.name, parameter.flag
-                );
-                return Err(clap::Error::raw(ErrorKind::ArgumentConflict, message));
-            }
+            names.extend(long_name(word).map(str::to_owned));
             if self.flag(tree, &word.to_string_lossy()).is_some_and(takes_value) {
                 words.next();
             }
         }
-        Ok(())
+        UncheckedFlags { command: self.name, names, file: None }
     }
 
     /// Makes `--name` of a Boolean property mean `--name=true` where no value follows, and drops [`FILE_FLAG`].
@@ -361,10 +444,17 @@ mod tests {
             doc: None,
             default: None,
         };
-        match args::parse(words, |_| declared.iter().map(parameter).collect())?.command {
-            args::Command::Static(command) => Ok(command),
+        let declared: Vec<Parameter> = declared.iter().map(parameter).collect();
+        let command = match args::parse(words, |_| declared.clone())?.command {
+            args::Command::Static(command) => command,
             other => panic!("{other:?}"),
+        };
+        match &command {
+            Static::Apply(arguments) => arguments.forma.unchecked_flags.check(&declared)?,
+            Static::Destroy(arguments) => arguments.forma.unchecked_flags.check(&declared)?,
+            _ => {}
         }
+        Ok(command)
     }
 
     /// The properties that a line sets.
@@ -397,6 +487,16 @@ mod tests {
                 }
             }
         }
+    }
+
+    #[test]
+    fn a_word_after_a_clashing_switch_is_not_taken_for_the_file() {
+        let tree = command_tree();
+        let file = tempfile::Builder::new().suffix(".pkl").tempfile().expect("a file");
+        let line: Vec<OsString> = vec!["f".into(), "plan".into(), file.path().into(), "--timings".into()];
+        let unchecked = UncheckedFlags::find(&line, &tree).expect("the check can wait");
+        let other = args::parse(["f", "plan", "--timings", "prod"].map(OsString::from), |_| Vec::new());
+        assert!(!unchecked.leave_to(&mut other.expect("parsed").command));
     }
 
     #[test]
@@ -528,9 +628,15 @@ mod tests {
     }
 
     #[test]
-    fn a_line_of_reserved_flags_does_not_evaluate_the_forma() {
+    fn a_line_of_reserved_and_everyday_flags_does_not_evaluate_the_forma() {
         let file = tempfile::Builder::new().suffix(".pkl").tempfile().expect("a file");
-        let words = ["f", "apply", "--mode=patch", "-y", "--simulate"].map(OsString::from);
-        args::parse(words.into_iter().chain([file.path().into()]), |_| panic!("evaluated")).expect("parsed");
+        for line in [
+            "f apply --mode=patch -y --simulate",
+            "f plan --only web --refresh none --out saved.plan --timings",
+            "f destroy --dry-run --json",
+        ] {
+            let words = line.split(' ').map(OsString::from).chain([file.path().into()]);
+            args::parse(words, |_| panic!("`{line}` evaluates it")).expect(line);
+        }
     }
 }

@@ -60,7 +60,7 @@ use super::known_project;
 use super::language::{self, Language};
 use crate::args::{
     Assignment, Consumer, FormaApply, FormaDecisions, FormaDestroy, FormaEval, Global, Graph, GraphFormat,
-    Machine, VarFiles,
+    Machine, MaybeForma, VarFiles,
 };
 use crate::context::context;
 use crate::error::CommandError;
@@ -105,6 +105,26 @@ fn load_forma(
         &context().with_lookups(lookups),
         &FormaInput { file, var_files: &files.paths, properties, command, mode },
     )?)
+}
+
+/// Loads the forma of an apply or a destroy, and rejects a flag on the line that is also one of its properties.
+fn load_from_line(
+    input: &MaybeForma,
+    file: &Path,
+    command: &str,
+    mode: &str,
+    lookups: &Lookups,
+) -> Result<Evaluated, CommandError> {
+    let loaded = load_forma(file, &input.var_files, &input.property, command, mode, lookups);
+    if !input.unchecked_flags.is_empty() {
+        let declared = match &loaded {
+            Ok(evaluated) => evaluated.parameters(),
+            // It may have failed because such a property got no value.
+            Err(_) => forma::parameters(&context(), file),
+        };
+        input.unchecked_flags.check(&declared).map_err(|clash| CommandError::Argument(clash.to_string()))?;
+    }
+    loaded
 }
 
 /// Fails if one of a forma's stacks is only in this machine's own state, while the project keeps its state elsewhere.
@@ -286,7 +306,7 @@ async fn load_round(
         selection::drop_spent(&mut selection);
     }
     let lookups = lookups::through(session, arguments.project_id.as_ref(), may_move).letting_charts_wait();
-    let mut evaluated = load_forma(file, &input.var_files, &input.property, "apply", mode, &lookups)?;
+    let mut evaluated = load_from_line(input, file, "apply", mode, &lookups)?;
     evaluated.forma.selection = selection;
     let forma = &evaluated.forma;
     check_no_stack_left_behind(session, forma, arguments.project_id.as_deref()).await?;
@@ -507,8 +527,7 @@ async fn load_for_destroy(
         return Ok((evaluated, all::flag(input.all.from.as_deref())));
     }
     let file = file.ok_or_else(|| CommandError::Argument("pass a forma or `--query`".to_owned()))?;
-    let load =
-        |lookups: &Lookups| load_forma(file, &input.var_files, &input.property, "destroy", "none", lookups);
+    let load = |lookups: &Lookups| load_from_line(input, file, "destroy", "none", lookups);
     Ok((
         lookups::as_applied(session, project_id, arguments.take_over, load)?,
         format!(" {}", quoted_path(file)),

@@ -79,3 +79,30 @@ fn a_property_called_name_is_a_flag_like_any_other() {
     run(&home, "destroy main.pkl --name site --yes").ok();
     assert!(names(&cloud).is_empty());
 }
+
+#[test]
+fn a_flag_that_is_also_a_variable_is_rejected_before_any_change() {
+    let (home, cloud) = project();
+    let clash = "`--only` is both a variable of the forma and a flag of";
+    // Without a default, the forma cannot be evaluated either.
+    for variable in ["only: String = \"all\"", "only: String"] {
+        let source = forma(&bucket("one", "group = properties.only")).replace("size: Int = 1", variable);
+        home.write("main.pkl", source);
+        for command in ["plan", "apply --yes", "destroy --yes"] {
+            let refused = run(&home, &format!("{command} --only one")).exits(2).stderr;
+            assert!(refused.contains(clash), "{command}: {refused}");
+        }
+    }
+    assert!(cloud.snapshot().log.is_empty());
+    run(&home, "apply --yes --formwork-only one -p only=shop").ok();
+    assert_eq!(names(&cloud), ["one"]);
+}
+
+#[test]
+fn a_plan_with_everyday_flags_evaluates_its_forma_once() {
+    let (home, _cloud) = project();
+    home.write("main.pkl", forma(&bucket("one", "")).replace("size: Int = 1", "size: Int = trace(41 + 1)"));
+    let planned = run(&home, "plan --only one --refresh none --timings").ok().stderr;
+    assert_eq!(planned.matches("41 + 1 = 42").count(), 1, "{planned}");
+    assert!(!planned.contains("finding the forma's flags"), "{planned}");
+}

@@ -42,6 +42,13 @@ pub struct Evaluated {
     pub drawn: Arc<SourceMap>,
 }
 
+impl Evaluated {
+    /// The properties that it declares.
+    pub fn parameters(&self) -> Vec<Parameter> {
+        described(self.forma.properties.clone())
+    }
+}
+
 /// Reads a JSON forma, or else [evaluates](evaluate) a Pkl module.
 ///
 /// # Errors
