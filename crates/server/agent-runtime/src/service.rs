@@ -8,23 +8,27 @@ use formwork_control::Principal;
 use formwork_model::{ErrorCode, Json};
 use formwork_server::{Extension, Extensions, Refusal, ServerOptions};
 use futures_util::future::BoxFuture;
-use std::sync::{Arc, LazyLock, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 
 /// The specification of each route and, at the same index, its handler.
-static TABLE: LazyLock<(Vec<RouteSpec>, Vec<Handler>)> = LazyLock::new(|| {
-    let topics = [
-        generation::routes(),
-        tools::routes(),
-        guardrails::routes(),
-        approvals::routes(),
-        jobs::routes(),
-        conversations::routes(),
-        knowledge::routes(),
-        usage::routes(),
-        crate::exceptions::routes(),
-    ];
-    topics.into_iter().flatten().map(|route| (route.spec, route.handler)).unzip()
-});
+fn table() -> &'static (Vec<RouteSpec>, Vec<Handler>) {
+    // Not a `LazyLock`: a static's initialiser is always compiled, and with it every handler, also for the unit tests.
+    static TABLE: OnceLock<(Vec<RouteSpec>, Vec<Handler>)> = OnceLock::new();
+    TABLE.get_or_init(|| {
+        let topics = [
+            generation::routes(),
+            tools::routes(),
+            guardrails::routes(),
+            approvals::routes(),
+            jobs::routes(),
+            conversations::routes(),
+            knowledge::routes(),
+            usage::routes(),
+            crate::exceptions::routes(),
+        ];
+        topics.into_iter().flatten().map(|route| (route.spec, route.handler)).unzip()
+    })
+}
 
 /// The writing routes that need no approval, whichever object they name.
 const HARMLESS_ROUTES: &[&str] = &[
@@ -57,7 +61,7 @@ const HARMLESS_ROUTES: &[&str] = &[
 
 /// All routes that the runtime adds to the server.
 pub fn specs() -> &'static [RouteSpec] {
-    &TABLE.0
+    &table().0
 }
 
 /// The OpenAPI document of a server with the runtime.
@@ -139,18 +143,7 @@ impl Extension for Served {
         let runtime = self.runtime();
         let causes = request.principal.as_ref().map_or_default(|principal| principal.via.causes.clone());
         let answering =
-            async move { (TABLE.1[route])(runtime?, Call { request }).await.map_err(Refusal::from) };
+            async move { (table().1[route])(runtime?, Call { request }).await.map_err(Refusal::from) };
         Box::pin(crate::causes::scope(causes, answering))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_routes_are_valid_and_fit_the_servers() {
-        let served: Arc<dyn Extension> = Arc::new(Served(Weak::new()));
-        assert_eq!(Extensions::new([served]).err(), None);
     }
 }

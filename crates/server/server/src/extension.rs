@@ -166,7 +166,8 @@ pub struct Refusal {
 pub struct Extensions(pub(crate) Vec<Arc<dyn Extension>>);
 
 impl Extensions {
-    pub(crate) fn iter(&self) -> impl Iterator<Item = &Arc<dyn Extension>> {
+    /// The extensions, in the order in which they were given.
+    pub fn iter(&self) -> impl Iterator<Item = &Arc<dyn Extension>> {
         self.0.iter()
     }
 

@@ -79,6 +79,10 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 use world::{Cloud, World, forma};
 
+/// The binary's allocator. With the system's, these tests take a tenth longer.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 const MINUTE: Duration = Duration::from_secs(60);
 
 struct Paused(Instant);
@@ -145,7 +149,7 @@ impl World {
 const DOWN: OperationErrorCode = OperationErrorCode::ServiceUnavailable;
 
 #[tokio::test(start_paused = true)]
-#[ignore = "`cargo xtask sweep all` runs it"]
+#[ignore = "`cargo xtask release slow-tests` runs it"]
 async fn slow_ten_thousand_at_a_hundred_calls_a_second_are_seen_within_two_minutes_and_slow_no_deploy() {
     let world = World::with(Cloud { rate: 100, ..Cloud::default() }, forma("a", 10_000)).await;
     let began = Instant::now();

@@ -12,3 +12,7 @@ mod pooled;
 mod postgres;
 mod sigkill;
 mod sqlite;
+
+/// The binary's allocator. With the system's, these tests take a tenth longer.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;

@@ -14,8 +14,13 @@ mod knowledge;
 mod layers;
 mod models;
 mod providers;
+mod routes;
 mod soat;
 mod tool_context;
 mod tools;
 mod usage;
 mod world;
+
+/// The binary's allocator. With the system's, these tests take a tenth longer.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;

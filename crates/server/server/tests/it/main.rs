@@ -48,3 +48,7 @@ mod tls;
 mod users;
 mod views;
 mod world;
+
+/// The binary's allocator. With the system's, these tests take a tenth longer.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
