@@ -1,4 +1,5 @@
-//! Makes the debug binary start sooner, since the tests start it many thousands of times.
+//! Makes the debug binary start sooner, and the test program, which also runs as a plugin. The tests start both thousands of
+//! times.
 
 use std::env;
 
@@ -10,5 +11,6 @@ fn main() {
     let is_linux = env::var("TARGET").is_ok_and(|target| target == "x86_64-unknown-linux-gnu");
     if is_debug && is_linux {
         println!("cargo::rustc-link-arg-bins=-no-pie");
+        println!("cargo::rustc-link-arg-tests=-no-pie");
     }
 }

@@ -1,5 +1,7 @@
 //! A Formwork project with providers, in a home of its own and a closed environment.
 
+use crate::installed_providers::{DATA_DIRECTORY, PLUGINS};
+use crate::prepared::{Prepared, renew_project_id};
 use crate::project_server::{CONFINED, LANDLOCK_LIMIT, ProjectServer, is_confined};
 use crate::{RigError, Terraform, close_environment, copy_provider};
 use std::path::{Path, PathBuf};
@@ -22,18 +24,32 @@ impl Project {
         variables: &[(&'static str, String)],
     ) -> Result<Self, RigError> {
         Terraform::locate()?;
-        let project = Self {
-            home: tempfile::tempdir()?,
-            formwork: formwork.canonicalize()?,
-            variables: variables.to_vec(),
-        };
+        let formwork = formwork.canonicalize()?;
+        let name = format!("project with {providers:?} of {}", formwork.display());
+        let prepared = Prepared::shared(&name, |directory| Self::prepare(&formwork, providers, directory))?;
+        let project = Self { home: tempfile::tempdir()?, formwork, variables: variables.to_vec() };
+        prepared.copy("home/.", project.home())?;
+        renew_project_id(&project.directory())?;
+        for name in providers {
+            copy_provider(&project.formwork, name, project.home())?;
+        }
+        Ok(project)
+    }
+
+    /// Makes the folder `home` in a directory, with a project that has these providers, but without their plugins.
+    fn prepare(formwork: &Path, providers: &[&str], directory: &Path) -> Result<(), RigError> {
+        let project =
+            Self { home: tempfile::tempdir()?, formwork: formwork.to_owned(), variables: Vec::new() };
         std::fs::create_dir(project.directory())?;
         project.run("init .")?;
         for name in providers {
             copy_provider(formwork, name, project.home())?;
             project.add_provider(name)?;
         }
-        Ok(project)
+        if !providers.is_empty() {
+            std::fs::remove_dir_all(project.home().join(DATA_DIRECTORY).join(PLUGINS))?;
+        }
+        Ok(std::fs::rename(project.home.keep(), directory.join("home"))?)
     }
 
     /// Adds a provider of the rig's mirror to the project, and installs it unless the home has it.

@@ -6,6 +6,8 @@ mod network;
 pub use distant::DistantPostgres;
 pub use network::{Bouncer, NetworkPostgres, free_port};
 
+use crate::RigError;
+use crate::prepared::Prepared;
 use postgres::{Client, NoTls};
 use std::ffi::OsStr;
 use std::io;
@@ -67,6 +69,12 @@ impl From<io::Error> for SkipReason {
     }
 }
 
+impl From<RigError> for SkipReason {
+    fn from(error: RigError) -> Self {
+        Self::Failed(error.to_string())
+    }
+}
+
 /// Who runs the server, where this is root.
 #[derive(Clone, Copy, Debug)]
 struct User {
@@ -80,10 +88,23 @@ impl TestPostgres {
     /// # Errors
     /// [`SkipReason`].
     pub fn start() -> Result<Self, SkipReason> {
+        Self::start_with(init_cluster)
+    }
+
+    /// Starts a server on a copy of an empty cluster, which takes a fifth of the time. All such servers have one system
+    /// identifier, so Formwork takes any two for the same place.
+    ///
+    /// # Errors
+    /// [`SkipReason`].
+    pub fn start_copy() -> Result<Self, SkipReason> {
+        Self::start_with(copy_cluster)
+    }
+
+    fn start_with(make_cluster: MakeCluster) -> Result<Self, SkipReason> {
         let binaries = binaries().ok_or(SkipReason::NotInstalled)?;
         let made = tempfile::Builder::new().prefix("formwork-pg-").tempdir()?;
         let user = user_for(made.path())?;
-        init_cluster(&binaries, made.path(), user)?;
+        make_cluster(&binaries, made.path(), user)?;
         let mut keeper = Command::new("sh");
         keeper.arg("-c").arg(KEEPER).arg(&binaries).arg(made.path());
         keeper.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null());
@@ -249,7 +270,19 @@ impl Drop for TestPostgres {
     }
 }
 
-/// Creates a cluster in the folder `data` of a directory.
+/// Makes a cluster in the folder `data` of a directory, given the server's binaries and the user who runs them.
+type MakeCluster = fn(&Path, &Path, Option<User>) -> Result<(), SkipReason>;
+
+/// Copies the cluster that the first call has created.
+fn copy_cluster(binaries: &Path, directory: &Path, _: Option<User>) -> Result<(), SkipReason> {
+    let empty = Prepared::shared("postgres", |empty| {
+        let made = user_for(empty).and_then(|user| init_cluster(binaries, empty, user));
+        made.map_err(|reason| RigError::Failed { program: "initdb".to_owned(), output: reason.to_string() })
+    })?;
+    Ok(empty.copy("data", directory)?)
+}
+
+/// Creates a new cluster.
 fn init_cluster(binaries: &Path, directory: &Path, user: Option<User>) -> Result<(), SkipReason> {
     let mut initdb = Command::new(binaries.join("initdb"));
     initdb.args(["--no-sync", "--auth=trust", "--username=postgres", "--encoding=UTF8", "--locale=C"]);

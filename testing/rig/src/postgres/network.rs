@@ -1,6 +1,8 @@
 //! Throw-away servers on loopback: PostgreSQL with TLS and passwords, and PgBouncer.
 
-use super::{PATIENCE, SkipReason, User, binaries, init_cluster, run_as, user_for};
+use super::{
+    MakeCluster, PATIENCE, SkipReason, User, binaries, copy_cluster, init_cluster, run_as, user_for,
+};
 use postgres::{Client, NoTls};
 use std::fs;
 use std::io;
@@ -71,11 +73,20 @@ pub struct Bouncer {
 impl NetworkPostgres {
     /// Creates a server that is not started yet; `None`, with the reason printed, if there can't be one.
     pub fn create() -> Option<Self> {
+        Self::create_with(init_cluster)
+    }
+
+    /// The same from a copy, as in [`TestPostgres::start_copy`](super::TestPostgres::start_copy).
+    pub fn create_copy() -> Option<Self> {
+        Self::create_with(copy_cluster)
+    }
+
+    fn create_with(make_cluster: MakeCluster) -> Option<Self> {
         let create = || {
             let binaries = binaries().ok_or(SkipReason::NotInstalled)?;
             let directory = tempfile::Builder::new().prefix("formwork-pg-").tempdir()?;
             let user = user_for(directory.path())?;
-            init_cluster(&binaries, directory.path(), user)?;
+            make_cluster(&binaries, directory.path(), user)?;
             Ok::<_, SkipReason>(Self { running: None, directory, binaries, user, port: free_port()? })
         };
         create().inspect_err(|reason| skip(reason)).ok()

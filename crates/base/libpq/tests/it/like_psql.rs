@@ -32,7 +32,7 @@ struct Rig {
 
 impl Rig {
     fn start(served: Option<&str>) -> Option<Self> {
-        let mut rig = Self { server: NetworkPostgres::create()?, home: tempfile::tempdir().unwrap() };
+        let mut rig = Self { server: NetworkPostgres::create_copy()?, home: tempfile::tempdir().unwrap() };
         rig.serve(served);
         let roles = "CREATE USER tls; CREATE USER plain; CREATE USER either; CREATE USER named";
         rig.server

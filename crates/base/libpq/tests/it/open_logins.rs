@@ -15,7 +15,7 @@ async fn open_login(connection: &str, has_open_sockets: bool) -> Option<(String,
 
 #[tokio::test]
 async fn every_way_to_the_data_without_a_password_is_found() {
-    let Some(mut server) = NetworkPostgres::create() else { return };
+    let Some(mut server) = NetworkPostgres::create_copy() else { return };
     server.configure("", None, None).unwrap();
     server.start().unwrap();
     let roles = "CREATE ROLE app LOGIN PASSWORD 'word'; CREATE ROLE guest LOGIN; CREATE ROLE member LOGIN IN ROLE app";

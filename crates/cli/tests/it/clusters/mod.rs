@@ -21,7 +21,7 @@ mod true_drift;
 mod webhook;
 
 use crate::common::{Home, Ran};
-use formwork_rig::Cluster;
+use formwork_rig::{Cluster, Prepared, renew_project_id};
 use serde_json::Value;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -31,10 +31,10 @@ macro_rules! on_each_version {
         super::on_each_version!(@version v1_30 30 true $($test)*);
         super::on_each_version!(@version v1_34 34 false $($test)*);
     };
-    (@version $module:ident $minor:literal $in_sweep:tt $($test:ident)*) => {
+    (@version $module:ident $minor:literal $is_slow:tt $($test:ident)*) => {
         mod $module {
             $(#[test]
-            #[cfg_attr($in_sweep, ignore = "`cargo xtask sweep all` runs it on this version")]
+            #[cfg_attr($is_slow, ignore = "`cargo xtask release slow-tests` runs it on this version")]
             fn $test() {
                 let Some(project) = super::Project::new($minor) else { return };
                 super::$test(&project);
@@ -74,7 +74,13 @@ impl Project {
         // Relative, as kubectl allows.
         std::fs::copy(cluster.kubeconfig(), home.path().join("kubeconfig")).unwrap();
         home.set("KUBECONFIG", "missing:kubeconfig");
-        home.run(&["project", "init", ".", "--include", "k8s", "--include", "local"]).ok();
+        let prepared = Prepared::shared("project with k8s and local", |directory| {
+            let project = directory.join("project").display().to_string();
+            Home::new().run(&["project", "init", &project, "--include", "k8s", "--include", "local"]).ok();
+            Ok(())
+        });
+        prepared.unwrap().copy("project/.", home.path()).unwrap();
+        renew_project_id(home.path()).unwrap();
         Some(Self { home, cluster, minor, namespace })
     }
 

@@ -22,7 +22,7 @@ pub(super) struct Project {
 
 impl Project {
     pub(super) fn new() -> Option<Self> {
-        let server = TestPostgres::start().inspect_err(|reason| eprintln!("skipped: {reason}")).ok()?;
+        let server = TestPostgres::start_copy().inspect_err(|reason| eprintln!("skipped: {reason}")).ok()?;
         let home = Home::new();
         install(&home, "postgres");
         home.run(&["project", "init", ".", "--include", "postgres", "--yes"]).ok();

@@ -84,7 +84,7 @@ fn the_postgres_plugin_passes() {
         return;
     }
     // One of its own: what other tests make on the shared one would be found, too.
-    let server = TestPostgres::start().expect("it starts");
+    let server = TestPostgres::start_copy().expect("it starts");
     let home = home();
     let host = format!("Host={}", server.directory().display());
     let report = try_out(&home, "plugins/postgres", "postgres", &["--value", &host, "--json"]);

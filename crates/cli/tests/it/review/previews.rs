@@ -144,7 +144,7 @@ forma {{
 
 #[test]
 fn a_table_is_renamed_with_its_rows_and_the_resources_that_refer_to_it() {
-    let Ok(server) = TestPostgres::start().inspect_err(|reason| eprintln!("skipped: {reason}")) else {
+    let Ok(server) = TestPostgres::start_copy().inspect_err(|reason| eprintln!("skipped: {reason}")) else {
         return;
     };
     let home = Home::new();

@@ -90,7 +90,7 @@ check = (it) -> if (it.isGuarded && !it.isEmergency) "not today" else null
 
 #[test]
 fn a_developer_keeps_and_renews_the_password_of_production_but_stores_no_wrong_one() {
-    let Ok(server) = TestPostgres::start().inspect_err(|reason| eprintln!("skipped: {reason}")) else {
+    let Ok(server) = TestPostgres::start_copy().inspect_err(|reason| eprintln!("skipped: {reason}")) else {
         return;
     };
     server.execute("postgres", "CREATE ROLE deployer SUPERUSER LOGIN PASSWORD 'first-secret'");

@@ -92,7 +92,7 @@ fn a_project_that_moves_to_a_server_does_not_leave_its_stacks_behind() {
 
 #[test]
 fn a_database_gets_its_state_only_on_request() {
-    let Some(mut postgres) = NetworkPostgres::create() else { return };
+    let Some(mut postgres) = NetworkPostgres::create_copy() else { return };
     postgres.configure("host all all 127.0.0.1/32 trust", None, None).expect("written");
     postgres.start().expect("started");
     postgres.execute("postgres", "CREATE DATABASE moved").expect("created");

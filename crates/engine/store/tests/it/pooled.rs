@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 fn shared() -> Option<&'static (NetworkPostgres, Bouncer)> {
     static SHARED: OnceLock<Option<(NetworkPostgres, Bouncer)>> = OnceLock::new();
     let start = || {
-        let mut server = NetworkPostgres::create()?;
+        let mut server = NetworkPostgres::create_copy()?;
         server.start().unwrap();
         server.bouncer("transaction").map(|bouncer| (server, bouncer))
     };

@@ -103,7 +103,7 @@ async fn a_newer_format_is_refused() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_restart_is_unavailability_and_costs_no_request_afterwards() {
-    let Some(mut server) = NetworkPostgres::create() else { return };
+    let Some(mut server) = NetworkPostgres::create_copy() else { return };
     server.configure("host all all 127.0.0.1/32 trust", None, None).unwrap();
     server.start().unwrap();
     let store = open(&format!("postgres://postgres@127.0.0.1:{}/postgres", server.port())).await.unwrap();

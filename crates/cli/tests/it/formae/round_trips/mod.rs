@@ -139,7 +139,7 @@ fn random_files_come_back() {
 #[test]
 fn random_databases_come_back() {
     for seed in seeds() {
-        let server = match TestPostgres::start() {
+        let server = match TestPostgres::start_copy() {
             Ok(server) => server,
             Err(reason) => return eprintln!("skipped: {reason}"),
         };
