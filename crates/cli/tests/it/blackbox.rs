@@ -38,7 +38,7 @@ fn stage_with(prefix: &str) -> Stage {
 }
 
 #[test]
-#[ignore = "`cargo xtask sweep all` runs it"]
+#[ignore = "`cargo xtask release slow-tests` runs it"]
 fn slow_no_sequence_of_commands_kills_and_failures_breaks_an_invariant() {
     let first = number("FORMWORK_SEED").unwrap_or(1);
     let usual = first..first + number("FORMWORK_SEQUENCES").unwrap_or(USUAL);
@@ -65,7 +65,7 @@ fn slow_no_sequence_of_commands_kills_and_failures_breaks_an_invariant() {
 
 /// One restart of the database and one kill; `cargo xtask sweep fleet` goes on for two minutes with 20 clients.
 #[test]
-#[ignore = "`cargo xtask sweep all` runs it"]
+#[ignore = "`cargo xtask release slow-tests` runs it"]
 fn slow_three_servers_lose_and_double_nothing_under_kills_and_restarts() {
     let Some(postgres) = NetworkPostgres::create() else { return };
     let fleet = Fleet { clients: 3, duration: std::time::Duration::ZERO };

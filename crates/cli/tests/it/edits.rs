@@ -45,7 +45,7 @@ fn restores_and_rollbacks_of_files_name_exactly_their_differences() {
 }
 
 #[test]
-#[ignore = "`cargo xtask sweep all` runs it"]
+#[ignore = "`cargo xtask release slow-tests` runs it"]
 fn slow_everyday_edits_on_postgresql_lose_nothing() {
     // Other tests connect to every database of the shared server, which would block a drop.
     let (Ok(home), Ok(other)) = (TestPostgres::start(), TestPostgres::start()) else {
@@ -55,14 +55,14 @@ fn slow_everyday_edits_on_postgresql_lose_nothing() {
 }
 
 #[test]
-#[ignore = "`cargo xtask sweep all` runs it"]
+#[ignore = "`cargo xtask release slow-tests` runs it"]
 fn slow_everyday_edits_on_kubernetes_lose_nothing() {
     let (Some(home), Some(other)) = (Cluster::shared(34), Cluster::shared(30)) else { return };
     assert_passes(Servers::Kubernetes([home, other]), &[1]);
 }
 
 #[test]
-#[ignore = "`cargo xtask sweep all` runs it"]
+#[ignore = "`cargo xtask release slow-tests` runs it"]
 fn slow_the_same_edits_end_as_well_as_with_opentofu() {
     if or_skip(Terraform::locate()).is_none() {
         return;
@@ -78,7 +78,7 @@ fn slow_the_same_edits_end_as_well_as_with_opentofu() {
 }
 
 #[test]
-#[ignore = "`cargo xtask sweep all` runs it"]
+#[ignore = "`cargo xtask release slow-tests` runs it"]
 fn slow_a_charts_edits_and_failed_upgrades_end_as_with_helm() {
     let (Some(cluster), Some(_)) = (Cluster::shared(34), or_skip(Part::Helm(3).locate())) else { return };
     let comparison = versus_helm::Comparison {
@@ -99,7 +99,7 @@ fn slow_a_charts_edits_and_failed_upgrades_end_as_with_helm() {
 }
 
 #[test]
-#[ignore = "`cargo xtask sweep all` runs it"]
+#[ignore = "`cargo xtask release slow-tests` runs it"]
 fn slow_a_charts_next_version_and_its_removal_end_as_with_helm() {
     let (Some(cluster), Some(_)) = (Cluster::shared(34), or_skip(Part::Helm(4).locate())) else { return };
     let comparison = versus_helm::Comparison {

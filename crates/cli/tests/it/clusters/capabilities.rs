@@ -44,8 +44,7 @@ const BY_HAND: &str = r#"new CustomResourceDefinition.CustomResourceDefinition {
 }"#;
 
 #[test]
-#[ignore = "`cargo xtask sweep all` runs it"]
-fn slow_a_chart_sees_its_cluster_and_the_crds_of_the_same_plan() {
+fn a_chart_sees_its_cluster_and_the_crds_of_the_same_plan() {
     let Some(helm) = or_skip(Part::Helm(3).locate()) else { return };
     let Some(mut project) = Project::new(34) else { return };
     project.home.set("PATH", helm.join("bin").to_str().unwrap());

@@ -30,8 +30,7 @@ fn rule_in(shown: &str) -> &str {
 }
 
 #[test]
-#[ignore = "`cargo xtask sweep all` runs it"]
-fn slow_a_restore_returns_the_objects_of_hooks() {
+fn a_restore_returns_the_objects_of_hooks() {
     let Some(shop) = Shop::new(3) else { return };
     let project = &shop.project;
     let hooks = r#"
@@ -171,7 +170,7 @@ spec:
 }
 
 #[test]
-#[ignore = "`cargo xtask sweep all` runs it"]
+#[ignore = "`cargo xtask release slow-tests` runs it"]
 fn slow_a_rejected_update_after_a_takeover_leaves_no_drift() {
     let Some(shop) = Shop::new(3) else { return };
     let project = &shop.project;

@@ -114,8 +114,7 @@ fn a_machine_that_has_only_read_a_shared_state_may_inspect_a_value() {
 }
 
 #[test]
-#[ignore = "`cargo xtask sweep all` runs it"]
-fn slow_a_chart_inspects_anothers_value_and_the_result_is_secret() {
+fn a_chart_inspects_anothers_value_and_the_result_is_secret() {
     let Some(shop) = Shop::new(4) else { return };
     set_their_value(&shop, "user:canary@db");
     let pipelines = [
@@ -188,8 +187,7 @@ fn slow_a_chart_inspects_anothers_value_and_the_result_is_secret() {
 }
 
 #[test]
-#[ignore = "`cargo xtask sweep all` runs it"]
-fn slow_a_value_is_not_put_into_yaml_without_the_quotes_that_it_needs() {
+fn a_value_is_not_put_into_yaml_without_the_quotes_that_it_needs() {
     let Some(shop) = with_chart(3, &using_their_value(r#"dict "p" $value | toYaml"#)) else { return };
     set_their_value(&shop, "p@ss-word");
     apply(&shop, "");
@@ -203,8 +201,7 @@ fn slow_a_value_is_not_put_into_yaml_without_the_quotes_that_it_needs() {
 }
 
 #[test]
-#[ignore = "`cargo xtask sweep all` runs it"]
-fn slow_a_value_is_copied_before_the_same_apply_overwrites_it() {
+fn a_value_is_copied_before_the_same_apply_overwrites_it() {
     let template = r#"
 {{- $old := lookup "v1" "Secret" .Release.Namespace "key" | dig "data" "word" "" }}
 {apiVersion: v1, kind: Secret, metadata: {name: key}, stringData: {word: {{ .Values.word }} }}
@@ -218,8 +215,7 @@ fn slow_a_value_is_copied_before_the_same_apply_overwrites_it() {
 }
 
 #[test]
-#[ignore = "`cargo xtask sweep all` runs it"]
-fn slow_a_charts_guard_holds_even_if_it_needs_a_real_value() {
+fn a_charts_guard_holds_even_if_it_needs_a_real_value() {
     let template = r#"
 {{- $old := lookup "v1" "Secret" .Release.Namespace "db" }}
 {{- $word := dig "data" "word" (randAlpha 16 | b64enc) $old | b64dec | FUNCTION }}
@@ -234,8 +230,7 @@ fn slow_a_charts_guard_holds_even_if_it_needs_a_real_value() {
 }
 
 #[test]
-#[ignore = "`cargo xtask sweep all` runs it"]
-fn slow_a_given_password_stays_if_the_chart_parses_it_out_of_its_secret() {
+fn a_given_password_stays_if_the_chart_parses_it_out_of_its_secret() {
     let template = r#"
 {{- $old := lookup "v1" "Secret" .Release.Namespace "db" | dig "data" "file" "e30=" | b64dec | fromJson }}
 {{- $word := .Values.word | default $old.word | default FALLBACK }}
@@ -262,8 +257,7 @@ const AUTHORITY: &str = r#"
 {{- end }}"#;
 
 #[test]
-#[ignore = "`cargo xtask sweep all` runs it"]
-fn slow_certificates_stay_if_the_chart_signs_with_a_key_that_it_looks_up() {
+fn certificates_stay_if_the_chart_signs_with_a_key_that_it_looks_up() {
     let Some(shop) = with_chart(3, AUTHORITY) else { return };
     let certificates = || ["ca", "web"].map(|name| secret(&shop, name, "crt"));
     apply(&shop, "");
@@ -317,8 +311,7 @@ fn a_caller_who_may_only_plan_submits_an_upgrade_and_sees_no_contents() {
 }
 
 #[test]
-#[ignore = "`cargo xtask sweep all` runs it"]
-fn slow_a_plan_without_the_authority_neither_replaces_it_nor_stays_frozen() {
+fn a_plan_without_the_authority_neither_replaces_it_nor_stays_frozen() {
     let state = r#"
 ---
 apiVersion: v1
@@ -344,8 +337,7 @@ data: {state: {{ empty (lookup "v1" "Secret" .Release.Namespace "ca") | ternary 
 }
 
 #[test]
-#[ignore = "`cargo xtask sweep all` runs it"]
-fn slow_a_new_host_beside_a_kept_password_is_no_change_of_generated_values() {
+fn a_new_host_beside_a_kept_password_is_no_change_of_generated_values() {
     let Some(shop) = with_chart(3, DATABASE) else { return };
     apply(&shop, "");
     shop.write_own(&DATABASE.replace("@db", "@replica"));
@@ -357,8 +349,7 @@ fn slow_a_new_host_beside_a_kept_password_is_no_change_of_generated_values() {
 }
 
 #[test]
-#[ignore = "`cargo xtask sweep all` runs it"]
-fn slow_a_release_is_not_installed_again_because_its_cluster_was_unreachable() {
+fn a_release_is_not_installed_again_because_its_cluster_was_unreachable() {
     let Some(shop) = with_chart(3, DATABASE) else { return };
     let project = &shop.project;
     apply(&shop, "");
@@ -400,8 +391,7 @@ fn a_checksum_of_yaml_follows_a_value_that_needs_quotes() {
 }
 
 #[test]
-#[ignore = "`cargo xtask sweep all` runs it"]
-fn slow_a_key_beside_one_that_the_chart_checks_can_change() {
+fn a_key_beside_one_that_the_chart_checks_can_change() {
     let template = r#"
 {{- $word := lookup "v1" "Secret" .Release.Namespace "db" | dig "data" "word" "" | b64dec }}
 {{- if ne (len $word) 16 }}{{ $word = randAlpha 16 }}{{ end }}
@@ -416,7 +406,7 @@ fn slow_a_key_beside_one_that_the_chart_checks_can_change() {
 }
 
 #[test]
-#[ignore = "`cargo xtask sweep all` runs it"]
+#[ignore = "`cargo xtask release slow-tests` runs it"]
 fn slow_a_chart_searches_a_long_listing() {
     let template = r#"
 {{- range (lookup "v1" "ConfigMap" .Release.Namespace "").items }}{{ if eq .metadata.name "other-3" }}

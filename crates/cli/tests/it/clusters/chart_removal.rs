@@ -57,7 +57,7 @@ fn a_removed_chart_leaves_its_claim_to_the_next_installation() {
 }
 
 #[test]
-#[ignore = "`cargo xtask sweep all` runs it"]
+#[ignore = "`cargo xtask release slow-tests` runs it"]
 fn slow_the_summary_names_a_claim_that_goes_with_its_set() {
     let Some(shop) = with_new_namespace(DATABASE) else { return };
     let project = &shop.project;
@@ -77,8 +77,7 @@ fn slow_the_summary_names_a_claim_that_goes_with_its_set() {
 }
 
 #[test]
-#[ignore = "`cargo xtask sweep all` runs it"]
-fn slow_a_kept_object_and_the_secret_of_a_hook_keep_the_namespace() {
+fn a_kept_object_and_the_secret_of_a_hook_keep_the_namespace() {
     for annotation in ["helm.sh/resource-policy: keep", "helm.sh/hook: pre-install"] {
         let template = format!(
             "{{apiVersion: v1, kind: Secret, metadata: {{name: key, annotations: {{{annotation}}}}}}}"

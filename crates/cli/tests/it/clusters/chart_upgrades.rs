@@ -66,8 +66,7 @@ fn an_upgrade_is_the_next_revision_and_runs_its_own_hooks() {
 }
 
 #[test]
-#[ignore = "`cargo xtask sweep all` runs it"]
-fn slow_a_takeover_continues_helms_revisions_and_overwrites_nothing() {
+fn a_takeover_continues_helms_revisions_and_overwrites_nothing() {
     let Some(shop) = with_chart(3, &format!("{DATABASE}---{BY_REVISION}")) else { return };
     shop.helm(&["install", "shop", "./own"]).unwrap();
     shop.helm(&["upgrade", "shop", "./own"]).unwrap();
@@ -101,8 +100,7 @@ fn passwords_that_a_chart_looks_up_stay_until_their_key_is_regenerated() {
 }
 
 #[test]
-#[ignore = "`cargo xtask sweep all` runs it"]
-fn slow_a_password_that_was_changed_by_hand_stays_and_its_copies_follow() {
+fn a_password_that_was_changed_by_hand_stays_and_its_copies_follow() {
     let Some(shop) = with_chart(3, DATABASE) else { return };
     apply(&shop, "");
     for (password, escaped) in [("canary@1", "canary%401"), ("canary,2", "canary%2C2")] {
@@ -116,8 +114,7 @@ fn slow_a_password_that_was_changed_by_hand_stays_and_its_copies_follow() {
 }
 
 #[test]
-#[ignore = "`cargo xtask sweep all` runs it"]
-fn slow_a_chart_reads_other_objects_and_follows_a_password_that_it_copies() {
+fn a_chart_reads_other_objects_and_follows_a_password_that_it_copies() {
     let template = r#"
 {{- $password := dig "data" "word" (randAlpha 9 | b64enc) (lookup "v1" "Secret" .Release.Namespace "theirs") }}
 {{- $mode := tpl `{{ (lookup "v1" "ConfigMap" .Release.Namespace "theirs").data.mode }}` . }}
@@ -139,8 +136,7 @@ data: {word: {{ $password }}, fast: {{ eq $mode "fast" | toString | b64enc }} }
 }
 
 #[test]
-#[ignore = "`cargo xtask sweep all` runs it"]
-fn slow_values_stay_if_the_chart_drops_what_it_finds_or_cannot_use_a_stand_in() {
+fn values_stay_if_the_chart_drops_what_it_finds_or_cannot_use_a_stand_in() {
     let template = r#"
 {{- $old := lookup "v1" "Secret" .Release.Namespace "cut" }}
 {{- $word := dig "data" "word" (randAlpha 16 | b64enc) $old | b64dec }}
@@ -159,8 +155,7 @@ fn slow_values_stay_if_the_chart_drops_what_it_finds_or_cannot_use_a_stand_in() 
 }
 
 #[test]
-#[ignore = "`cargo xtask sweep all` runs it"]
-fn slow_a_renamed_secret_is_named_in_the_refusal_and_accepted_with_its_value() {
+fn a_renamed_secret_is_named_in_the_refusal_and_accepted_with_its_value() {
     let id = "{{ .Values.id | default (randAlpha 22) }}";
     let template = |name: &str, data: &str| {
         format!("{{apiVersion: v1, kind: Secret, metadata: {{name: {name}}}, stringData: {{{data} }}}}")
@@ -183,8 +178,7 @@ fn slow_a_renamed_secret_is_named_in_the_refusal_and_accepted_with_its_value() {
 }
 
 #[test]
-#[ignore = "`cargo xtask sweep all` runs it"]
-fn slow_a_plan_names_the_time_that_it_keeps_and_the_way_to_renew_it() {
+fn a_plan_names_the_time_that_it_keeps_and_the_way_to_renew_it() {
     let template = "{apiVersion: v1, kind: Secret, metadata: {name: login}, \
         stringData: {word: {{ .Values.word }}, changed: '{{ now | date `2006-01-02 15:04:05.000` }}'}}";
     let Some(shop) = with_chart(3, template) else { return };
@@ -197,8 +191,7 @@ fn slow_a_plan_names_the_time_that_it_keeps_and_the_way_to_renew_it() {
 }
 
 #[test]
-#[ignore = "`cargo xtask sweep all` runs it"]
-fn slow_a_password_stays_if_the_chart_takes_it_out_of_a_longer_value() {
+fn a_password_stays_if_the_chart_takes_it_out_of_a_longer_value() {
     for extraction in ["($old | fromYaml).word", "$old | splitList ` ` | last"] {
         let template = r#"
 {{- $word := randAlpha 16 }}
@@ -214,8 +207,7 @@ fn slow_a_password_stays_if_the_chart_takes_it_out_of_a_longer_value() {
 }
 
 #[test]
-#[ignore = "`cargo xtask sweep all` runs it"]
-fn slow_a_password_that_only_an_installation_generates_is_kept_and_can_be_regenerated() {
+fn a_password_that_only_an_installation_generates_is_kept_and_can_be_regenerated() {
     let template = r#"
 {{- $word := randAlpha 16 | b64enc }}
 {{- if .Release.IsUpgrade }}{{ $word = lookup "v1" "Secret" .Release.Namespace "db" | dig "data" "word" "" }}{{ end }}
@@ -244,8 +236,7 @@ spec:
 }
 
 #[test]
-#[ignore = "`cargo xtask sweep all` runs it"]
-fn slow_a_restore_leaves_nothing_to_record() {
+fn a_restore_leaves_nothing_to_record() {
     let template = "{apiVersion: v1, kind: Secret, metadata: {name: db}, stringData: {word: {{ randAlpha 16 }} }}\n---\n\
         {apiVersion: v1, kind: ConfigMap, metadata: {name: {{ .Values.hook }}, annotations: {helm.sh/hook: post-upgrade}}}";
     let Some(shop) = with_chart(3, template) else { return };
@@ -256,8 +247,7 @@ fn slow_a_restore_leaves_nothing_to_record() {
 }
 
 #[test]
-#[ignore = "`cargo xtask sweep all` runs it"]
-fn slow_an_upgrade_that_copies_its_passwords_can_be_rolled_back() {
+fn an_upgrade_that_copies_its_passwords_can_be_rolled_back() {
     let Some(shop) = with_chart(3, &format!("{DATABASE}  tag: v{{{{ .Values.tag }}}}")) else { return };
     shop.declare("chart = \"./own\"; values { tag = 1 }");
     let first = shop.project.run("apply --yes --output-consumer machine").ok().json();
@@ -269,8 +259,7 @@ fn slow_an_upgrade_that_copies_its_passwords_can_be_rolled_back() {
 }
 
 #[test]
-#[ignore = "`cargo xtask sweep all` runs it"]
-fn slow_a_request_to_regenerate_can_be_withdrawn_until_it_reaches_an_object() {
+fn a_request_to_regenerate_can_be_withdrawn_until_it_reaches_an_object() {
     let hook = "{apiVersion: v1, kind: ConfigMap, metadata: {name: {{ .Values.hook }}, annotations: {helm.sh/hook: pre-upgrade}}}";
     let random =
         "{apiVersion: v1, kind: Secret, metadata: {name: db}, stringData: {root: {{ randAlpha 16 }} }}\n";
@@ -293,8 +282,7 @@ fn slow_a_request_to_regenerate_can_be_withdrawn_until_it_reaches_an_object() {
 }
 
 #[test]
-#[ignore = "`cargo xtask sweep all` runs it"]
-fn slow_a_refusal_names_the_deleted_secret_that_a_field_was_made_from() {
+fn a_refusal_names_the_deleted_secret_that_a_field_was_made_from() {
     let url = "{apiVersion: v1, kind: Secret, metadata: {name: url}, stringData: {url: '{{ $root }}@{{ .Values.host }}'}}";
     let template = format!("{DATABASE}---\n{url}").replace(".Release.IsUpgrade", "false");
     let Some(shop) = with_chart(3, &template) else { return };

@@ -8,8 +8,7 @@ const TEMPLATE: &str = r#"
 {apiVersion: v1, kind: Secret, metadata: {name: copy}, data: {word: {{ $word }} }}"#;
 
 #[test]
-#[ignore = "`cargo xtask sweep all` runs it"]
-fn slow_a_chart_waits_for_the_secret_that_it_copies() {
+fn a_chart_waits_for_the_secret_that_it_copies() {
     let Some(shop) = with_chart(3, TEMPLATE) else { return };
     let project = &shop.project;
     shop.declare("chart = \"./own\"");
@@ -39,8 +38,7 @@ fn slow_a_chart_waits_for_the_secret_that_it_copies() {
 }
 
 #[test]
-#[ignore = "`cargo xtask sweep all` runs it"]
-fn slow_a_chart_that_cannot_ask_its_cluster_waits_for_a_declared_secret_and_looks_again_for_others() {
+fn a_chart_that_cannot_ask_its_cluster_waits_for_a_declared_secret_and_looks_again_for_others() {
     let template = r#"
 {{- $word := lookup "v1" "Secret" .Release.Namespace .Release.Name | dig "data" "word" "" }}
 {apiVersion: v1, kind: Secret, metadata: {name: copy-{{ .Release.Name }} }, data: {word: "{{ $word }}"}}"#;

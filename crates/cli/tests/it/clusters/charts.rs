@@ -135,8 +135,7 @@ fn a_chart_is_installed_upgraded_and_destroyed_by_helms_conventions() {
 }
 
 #[test]
-#[ignore = "`cargo xtask sweep all` runs it"]
-fn slow_an_edit_beside_a_generated_value_is_applied_or_refused_and_the_others_stay_out_of_the_plan() {
+fn an_edit_beside_a_generated_value_is_applied_or_refused_and_the_others_stay_out_of_the_plan() {
     let Some(shop) = Shop::new(3) else { return };
     let project = &shop.project;
     shop.write_own(

@@ -85,7 +85,7 @@ fn an_element_that_no_read_returns_is_not_drift() {
 }
 
 #[test]
-#[ignore = "`cargo xtask sweep all` runs it"]
+#[ignore = "`cargo xtask release slow-tests` runs it"]
 fn slow_a_setting_that_another_resource_of_the_apply_writes_is_not_drift() {
     let tuned = |order: &str| {
         format!(
@@ -105,7 +105,7 @@ fn slow_a_setting_that_another_resource_of_the_apply_writes_is_not_drift() {
 }
 
 #[test]
-#[ignore = "`cargo xtask sweep all` runs it"]
+#[ignore = "`cargo xtask release slow-tests` runs it"]
 fn slow_an_opened_port_is_drift_and_the_stacks_own_rules_are_not() {
     let Some(moto) = or_skip(Moto::start()) else { return };
     let header = r#"import "@tfaws/tfaws.pkl"
@@ -131,7 +131,7 @@ local ssh = new security_group_rule.GroupRule {
 }
 
 #[test]
-#[ignore = "`cargo xtask sweep all` runs it"]
+#[ignore = "`cargo xtask release slow-tests` runs it"]
 fn slow_a_named_force_removes_an_inline_policy_and_a_route_that_were_added_by_hand() {
     let Some(moto) = or_skip(Moto::start()) else { return };
     let header = r##"import "@tfaws/tfaws.pkl"
@@ -228,7 +228,7 @@ fn only_a_write_that_declares_a_set_is_read_back() {
 }
 
 #[test]
-#[ignore = "`cargo xtask sweep all` runs it"]
+#[ignore = "`cargo xtask release slow-tests` runs it"]
 fn slow_no_edit_silently_overwrites_an_s3_object_that_another_system_uploads() {
     let Some(moto) = or_skip(Moto::start()) else { return };
     let header = r#"import "@tfaws/tfaws.pkl"

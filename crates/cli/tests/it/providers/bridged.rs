@@ -137,8 +137,7 @@ forma {
 }
 
 #[test]
-#[ignore = "`cargo xtask sweep all` runs it"]
-fn slow_postgresql_roles_and_databases() {
+fn postgresql_roles_and_databases() {
     let forma = r#"
 import "@tfpostgresql/database/database.pkl"
 import "@tfpostgresql/role/role.pkl"
@@ -291,7 +290,7 @@ forma {
 }
 
 #[test]
-#[ignore = "`cargo xtask sweep all` runs it"]
+#[ignore = "`cargo xtask release slow-tests` runs it"]
 fn slow_killing_an_apply_doubles_and_orphans_nothing() {
     let sweep = BridgeSweep {
         kills: 3,

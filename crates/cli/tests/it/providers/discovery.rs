@@ -33,7 +33,7 @@ fn forma_at(moto: &Moto, settings: &str) -> String {
 }
 
 #[test]
-#[ignore = "`cargo xtask sweep all` runs it"]
+#[ignore = "`cargo xtask release slow-tests` runs it"]
 fn slow_an_application_is_extracted_by_its_tag_with_its_parts_and_without_defaults() {
     let Some(moto) = or_skip(Moto::start()) else { return };
     let binary = Path::new(env!("CARGO_BIN_EXE_formwork"));
@@ -56,7 +56,7 @@ fn slow_an_application_is_extracted_by_its_tag_with_its_parts_and_without_defaul
 }
 
 #[test]
-#[ignore = "`cargo xtask sweep all` runs it"]
+#[ignore = "`cargo xtask release slow-tests` runs it"]
 fn slow_a_key_is_named_after_its_alias_also_if_a_user_has_that_name() {
     let Some(moto) = or_skip(Moto::start()) else { return };
     let binary = Path::new(env!("CARGO_BIN_EXE_formwork"));
@@ -74,8 +74,7 @@ aws('kms').create_alias(AliasName='alias/orders', TargetKeyId=key)";
 }
 
 #[test]
-#[ignore = "`cargo xtask sweep all` runs it"]
-fn slow_only_a_parameter_that_is_encrypted_or_looks_like_a_credential_is_extracted_as_a_secret() {
+fn only_a_parameter_that_is_encrypted_or_looks_like_a_credential_is_extracted_as_a_secret() {
     let Some(moto) = or_skip(Moto::start()) else { return };
     let binary = Path::new(env!("CARGO_BIN_EXE_formwork"));
     let Some(project) = or_skip(Project::new(binary, &["aws"], &moto.variables())) else { return };

@@ -125,7 +125,6 @@ fn an_untouched_repository_is_planned_applied_and_destroyed_with_opentofu() {
 }
 
 #[test]
-#[ignore = "`cargo xtask sweep all` runs it"]
-fn slow_an_untouched_repository_is_planned_applied_and_destroyed_with_terraform() {
+fn an_untouched_repository_is_planned_applied_and_destroyed_with_terraform() {
     is_planned_applied_and_destroyed(Program::Terraform);
 }

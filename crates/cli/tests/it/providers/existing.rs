@@ -386,7 +386,7 @@ fn a_grant_is_imported_only_if_it_is_as_declared() {
 
 /// The cases of AWS share one project, since its provider takes seconds to start.
 #[test]
-#[ignore = "`cargo xtask sweep all` runs it"]
+#[ignore = "`cargo xtask release slow-tests` runs it"]
 fn slow_defaults_parts_and_attachments_on_aws_are_not_found() {
     let Some(moto) = or_skip(Moto::start()) else { return };
     let Some(site) = Site::with_aws(&moto) else { return };

@@ -61,7 +61,7 @@ forma {{
 }
 
 #[test]
-#[ignore = "`cargo xtask sweep all` runs it"]
+#[ignore = "`cargo xtask release slow-tests` runs it"]
 fn slow_a_user_is_discovered_once_and_imported_once_whether_or_not_the_account_is_known() {
     for settings in ["", "skipRequestingAccountId = true; skipCredentialsValidation = true"] {
         let Some(account) = Account::start(settings) else { return };

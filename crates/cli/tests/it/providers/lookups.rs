@@ -145,7 +145,7 @@ fn lines_of_code(directory: &Path, extension: &str) -> usize {
 }
 
 #[test]
-#[ignore = "`cargo xtask sweep all` runs it"]
+#[ignore = "`cargo xtask release slow-tests` runs it"]
 fn slow_the_network_example_follows_its_zones_on_the_emulator() {
     let example = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../examples/network");
     assert!(lines_of_code(&example, "pkl") <= lines_of_code(&example, "tf"));

@@ -248,7 +248,7 @@ fn the_first_apply_after_an_import_keeps_the_secrets_in_a_map() {
 }
 
 #[test]
-#[ignore = "`cargo xtask sweep all` runs it"]
+#[ignore = "`cargo xtask release slow-tests` runs it"]
 fn slow_the_same_edits_on_two_servers_end_as_with_opentofu() {
     if or_skip(Terraform::locate().and_then(|_| Part::Vault.locate())).is_none() {
         return;

@@ -142,7 +142,7 @@ forma {
 }"#;
 
 #[test]
-#[ignore = "`cargo xtask sweep all` runs it"]
+#[ignore = "`cargo xtask release slow-tests` runs it"]
 fn slow_a_replacement_inside_a_module_counts_for_a_resource_that_uses_its_output() {
     let (Some(vault), Some(terraform)) = (or_skip(Vault::start()), or_skip(Terraform::locate())) else {
         return;

@@ -80,7 +80,7 @@ fn dev_changes_its_own_namespace_and_not_that_of_prod() {
 }
 
 #[test]
-#[ignore = "`cargo xtask sweep all` runs it"]
+#[ignore = "`cargo xtask release slow-tests` runs it"]
 fn slow_dev_reuses_names_in_another_region_and_writes_only_to_its_own_bucket() {
     let Some(moto) = or_skip(Moto::start()) else { return };
     let Some(terraform) = or_skip(Terraform::locate()) else { return };

@@ -295,8 +295,7 @@ fn no_secret_of_a_forma_is_found_in_any_output_log_or_file() {
 }
 
 #[test]
-#[ignore = "`cargo xtask sweep all` runs it"]
-fn slow_no_secret_of_a_forma_is_found_with_an_agent_on_postgresql() {
+fn no_secret_of_a_forma_is_found_with_an_agent_on_postgresql() {
     let Some(server) = TestPostgres::shared() else { return };
     let url = server.fresh_url();
     let database = url.rsplit('/').next().and_then(|rest| rest.split('?').next()).expect("a name").to_owned();

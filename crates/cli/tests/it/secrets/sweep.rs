@@ -275,7 +275,6 @@ fn look(sweep: &mut Sweep<'_>) {
 }
 
 #[test]
-#[ignore = "sends thousands of requests"]
 fn no_canary_from_any_entrance_comes_out() {
     let world = World::new();
     let home = &world.home;

@@ -251,7 +251,7 @@ fn each_pull_request_needs_one_approval_unless_another_changes_its_resources() {
 }
 
 #[test]
-#[ignore = "`cargo xtask sweep all` runs it"]
+#[ignore = "`cargo xtask release slow-tests` runs it"]
 fn slow_a_queue_applies_each_approved_merge_of_a_push_but_not_a_reverted_one() {
     if !has_programs(&["curl", "jq", "git"]) {
         return;

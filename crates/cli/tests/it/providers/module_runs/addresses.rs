@@ -57,8 +57,7 @@ fn assert_no_object_changes(life: &Life) {
 }
 
 #[test]
-#[ignore = "`cargo xtask sweep all` runs it"]
-fn slow_a_password_survives_its_moves_between_calls_and_through_a_plain_resource() {
+fn a_password_survives_its_moves_between_calls_and_through_a_plain_resource() {
     let Some(life) = with_module_in(Program::OpenTofu, MODULE, FORMA) else { return };
     let mut said = life.run(0, "apply --yes");
     let password = life.read("copy.txt").expect("the file");
@@ -87,8 +86,7 @@ fn slow_a_password_survives_its_moves_between_calls_and_through_a_plain_resource
 }
 
 #[test]
-#[ignore = "`cargo xtask sweep all` runs it"]
-fn slow_one_object_is_replaced_forgotten_and_imported() {
+fn one_object_is_replaced_forgotten_and_imported() {
     let forma = FORMA.replace(r#""a/b.c""#, r#""a/b.c"; "z""#);
     let Some(life) = with_module_in(Program::Terraform, MODULE, &forma) else { return };
     let passwords =
@@ -128,8 +126,7 @@ fn an_object_takes_its_prevent_destroy_along() {
 }
 
 #[test]
-#[ignore = "`cargo xtask sweep all` runs it"]
-fn slow_the_objects_of_a_failed_run_are_shown_without_digests_and_judged_by_rules() {
+fn the_objects_of_a_failed_run_are_shown_without_digests_and_judged_by_rules() {
     let module = r#"variable "keys" { type = list(string) }
 output "all" { value = "" }
 resource "local_file" "key" {

@@ -104,8 +104,7 @@ fn write(life: &Life, file: &str, text: &str) {
 }
 
 #[test]
-#[ignore = "`cargo xtask sweep all` runs it"]
-fn slow_a_call_counts_the_outputs_of_a_new_one_and_reads_its_files_after_it() {
+fn a_call_counts_the_outputs_of_a_new_one_and_reads_its_files_after_it() {
     let Some(terraform) = or_skip(Terraform::locate()) else { return };
     let body = r#"
 local first = new names.Module { label = "first"; text = "one" }

@@ -114,8 +114,7 @@ fn a_module_goes_through_its_life_with_opentofu() {
 }
 
 #[test]
-#[ignore = "`cargo xtask sweep all` runs it"]
-fn slow_a_module_goes_through_its_life_with_terraform() {
+fn a_module_goes_through_its_life_with_terraform() {
     a_module_is_planned_applied_guarded_and_destroyed(Program::Terraform);
 }
 
@@ -183,7 +182,7 @@ fn a_run_is_recovered_with_opentofu() {
 }
 
 #[test]
-#[ignore = "`cargo xtask sweep all` runs it"]
+#[ignore = "`cargo xtask release slow-tests` runs it"]
 fn slow_a_run_is_recovered_with_terraform() {
     a_failed_run_is_continued_and_a_killed_host_loses_nothing(Program::Terraform);
 }

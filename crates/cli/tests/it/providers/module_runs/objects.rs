@@ -85,7 +85,7 @@ fn only_applies_one_object_with_opentofu() {
 }
 
 #[test]
-#[ignore = "`cargo xtask sweep all` runs it"]
+#[ignore = "`cargo xtask release slow-tests` runs it"]
 fn slow_only_applies_one_object_with_terraform() {
     only_leaves_the_other_objects_with_their_changes_and_drift(Program::Terraform);
 }
@@ -111,8 +111,7 @@ fn only_leaves_the_other_objects_with_their_changes_and_drift(program: Program) 
 }
 
 #[test]
-#[ignore = "`cargo xtask sweep all` runs it"]
-fn slow_a_rotation_waits_until_a_partly_applied_call_is_applied_whole() {
+fn a_rotation_waits_until_a_partly_applied_call_is_applied_whole() {
     let module = r#"variable "key" { sensitive = true }
 resource "terraform_data" "key" { input = var.key }
 resource "terraform_data" "rest" {}

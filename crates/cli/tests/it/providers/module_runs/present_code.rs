@@ -127,7 +127,7 @@ output "copy" { value = terraform_data.copy.output }
 }
 
 #[test]
-#[ignore = "`cargo xtask sweep all` runs it"]
+#[ignore = "`cargo xtask release slow-tests` runs it"]
 fn slow_drift_is_forced_and_kept_by_address() {
     let Some(root) = Root::new(Program::OpenTofu, FILES) else { return };
     let files = || ["infra/a.txt", "infra/b.txt"].map(|file| root.0.read(file).expect("it exists"));
@@ -157,8 +157,7 @@ fn slow_drift_is_forced_and_kept_by_address() {
 }
 
 #[test]
-#[ignore = "`cargo xtask sweep all` runs it"]
-fn slow_an_ephemeral_variable_is_taken_anew_by_each_command() {
+fn an_ephemeral_variable_is_taken_anew_by_each_command() {
     let Some(root) = Root::new(Program::Terraform, FILES) else { return };
     root.write("infra/main.tf", &format!("{FILES}{TOKEN}"));
     let log_in = |token: &'static str| {

@@ -52,7 +52,7 @@ fn the_objects_of_a_root_are_excluded_destroyed_and_drawn_with_opentofu() {
 }
 
 #[test]
-#[ignore = "`cargo xtask sweep all` runs it"]
+#[ignore = "`cargo xtask release slow-tests` runs it"]
 fn slow_the_objects_of_a_call_are_excluded_and_destroyed_with_terraform() {
     let Some(life) = with_providers(Program::Terraform, &["local"], CODE, PLAIN_CALL) else { return };
     exclude_and_destroy(&life, ".");

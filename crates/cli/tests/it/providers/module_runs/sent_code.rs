@@ -541,7 +541,7 @@ fn an_approved_rollback_needs_no_permission_to_send() {
 }
 
 #[test]
-#[ignore = "`cargo xtask sweep all` runs it"]
+#[ignore = "`cargo xtask release slow-tests` runs it"]
 fn slow_a_command_without_a_server_runs_sent_code_only_once_it_is_installed() {
     let Some(mut team) = Team::new(Program::OpenTofu) else { return };
     let developer = team.user("dev", &["stacks:*", SEND]);
@@ -571,7 +571,7 @@ fn git_runs_without_the_systems_settings() {
 }
 
 #[test]
-#[ignore = "`cargo xtask sweep all` runs it"]
+#[ignore = "`cargo xtask release slow-tests` runs it"]
 fn slow_the_restore_of_an_approved_edit_needs_no_permission_to_send() {
     let Some(team) = Team::new(Program::OpenTofu) else { return };
     let developer = team.user("dev", &["stacks:*", SEND, "targets:SendCodeToGuardedTarget"]);

@@ -44,7 +44,7 @@ fn an_unsaved_object_is_adopted_with_opentofu() {
 }
 
 #[test]
-#[ignore = "`cargo xtask sweep all` runs it"]
+#[ignore = "`cargo xtask release slow-tests` runs it"]
 fn slow_an_unsaved_object_is_adopted_with_terraform() {
     an_unsaved_object_is_adopted(Program::Terraform);
 }

@@ -81,7 +81,7 @@ fn a_root_without_providers_runs_on_a_machine_that_has_none() {
 }
 
 #[test]
-#[ignore = "`cargo xtask sweep all` runs it"]
+#[ignore = "`cargo xtask release slow-tests` runs it"]
 fn slow_an_edit_repairs_applied_code_that_no_longer_plans() {
     let main = r#"
 terraform {

@@ -21,7 +21,7 @@ fn a_root_module_is_translated_with_opentofu() {
 }
 
 #[test]
-#[ignore = "`cargo xtask sweep all` runs it"]
+#[ignore = "`cargo xtask release slow-tests` runs it"]
 fn slow_a_root_module_is_translated_with_terraform() {
     a_root_module_keeps_its_loops_references_guards_and_module_calls(Program::Terraform);
 }
