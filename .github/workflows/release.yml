@@ -1,5 +1,5 @@
-# Builds the packages for a tag such as v0.6.0, tries them, and attaches them to a draft release.
-# Started by hand on a branch, it only builds and tries them.
+# Runs the slow tests for a tag such as v0.6.0, builds the packages, tries them, and attaches them to a draft release.
+# Started by hand on a branch, it drafts no release.
 name: release
 
 on:
@@ -11,7 +11,39 @@ permissions:
   contents: read
 
 jobs:
+  slow-tests:
+    runs-on: ubuntu-24.04
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          persist-credentials: false
+      - name: Check that the tag is the version, and that the changelog dates it
+        if: github.ref_type == 'tag'
+        run: |
+          grep -xF "version = \"${GITHUB_REF_NAME#v}\"" Cargo.toml
+          grep -F "## ${GITHUB_REF_NAME#v} (20" CHANGELOG.md
+      - name: Install PostgreSQL, BIND and micromamba
+        run: |
+          sudo apt-get update && sudo apt-get install -y --no-install-recommends postgresql bind9 bind9-dnsutils
+          "$CONDA/bin/conda" create --yes --prefix "$RUNNER_TEMP/micromamba" --override-channels --channel conda-forge micromamba
+          sudo ln -s "$RUNNER_TEMP/micromamba/bin/micromamba" /usr/local/bin/
+      - uses: actions/setup-python@v7
+        with:
+          python-version-file: .python-version
+      - uses: actions/setup-node@v7
+        with:
+          node-version: 26
+      - run: rustup toolchain install 1.100.1 --profile minimal && rustup default 1.100.1
+      - run: cargo xtask rig
+      - run: cargo xtask release slow-tests
+      - uses: actions/upload-artifact@v7
+        with:
+          name: slow-tests
+          path: target/xtask-slow-tests.json
+          if-no-files-found: error
+
   build:
+    needs: slow-tests
     strategy:
       fail-fast: false
       matrix:
@@ -23,27 +55,26 @@ jobs:
       - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - name: Check that the tag is the version, and that the changelog dates it
-        if: github.ref_type == 'tag'
-        run: |
-          grep -xF "version = \"${GITHUB_REF_NAME#v}\"" Cargo.toml
-          grep -F "## ${GITHUB_REF_NAME#v} (20" CHANGELOG.md
       - name: Install musl's C compiler
         if: runner.os == 'Linux'
         run: sudo apt-get update && sudo apt-get install -y musl-tools
       # It lints, and a newer Clippy has new warnings. Keep the version equal to that in ci.yml.
       - run: rustup toolchain install 1.100.1 --profile minimal --component clippy && rustup default 1.100.1
       - run: cargo xtask release features
-      - run: cargo xtask release dist --out packages
+      - run: cargo xtask release dist
+      - uses: actions/download-artifact@v8
+        with:
+          name: slow-tests
+          path: target
       - name: Try the packages
         shell: bash
         run: |
           shopt -s nullglob
-          cargo xtask release check packages/*.tar.gz packages/*.deb
+          cargo xtask release check target/dist/*.tar.gz target/dist/*.deb
       - uses: actions/upload-artifact@v7
         with:
-          name: ${{ matrix.runner }}
-          path: packages/
+          name: packages-${{ matrix.runner }}
+          path: target/dist/
           if-no-files-found: error
 
   publish:
@@ -55,6 +86,7 @@ jobs:
     steps:
       - uses: actions/download-artifact@v8
         with:
+          pattern: packages-*
           path: packages
           merge-multiple: true
       - name: Draft the release

@@ -27,9 +27,9 @@ jobs:
       - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - name: Install PostgreSQL and micromamba
+      - name: Install PostgreSQL, BIND and micromamba
         run: |
-          sudo apt-get update && sudo apt-get install -y --no-install-recommends postgresql
+          sudo apt-get update && sudo apt-get install -y --no-install-recommends postgresql bind9 bind9-dnsutils
           "$CONDA/bin/conda" create --yes --prefix "$RUNNER_TEMP/micromamba" --override-channels --channel conda-forge micromamba
           sudo ln -s "$RUNNER_TEMP/micromamba/bin/micromamba" /usr/local/bin/
       - uses: actions/setup-python@v7

@@ -76,6 +76,12 @@ enum TaskError {
     Tests(Vec<String>),
     #[error("FORMWORK_TEST_REQUIRE_ALL is set, and tests were skipped:\n{}", .0.join("\n"))]
     Skipped(Vec<String>),
+    #[error("the slow tests have not passed in this checkout: run `cargo xtask release slow-tests`")]
+    SlowTestsNotPassed,
+    #[error("`{0}` has changed since the slow tests passed: run `cargo xtask release slow-tests`")]
+    ChangedSinceSlowTests(String),
+    #[error("the slow tests have passed with changes that the last commit lacks:\n{0}commit them")]
+    Uncommitted(String),
     #[error(transparent)]
     Oracle(#[from] pkl_corpus::OracleError),
     #[error(transparent)]
@@ -169,6 +175,7 @@ fn main() -> ExitCode {
         ["bench", rest @ ..] => bench::run(rest),
 
         ["release", "dist", rest @ ..] => dist::run(rest),
+        ["release", "slow-tests"] => dist::slow_tests::run(),
         ["release", "check", rest @ ..] => dist::check::run(rest),
         ["release", "cross", rest @ ..] => cross::run(rest),
         ["release", "features"] => other_features::check(|_| true),

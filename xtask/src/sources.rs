@@ -7,7 +7,7 @@ use sha2::{Digest as _, Sha256};
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::fs;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 /// The hash of each file, by its path from the root.
 pub(crate) type Hashes = BTreeMap<String, String>;
@@ -34,6 +34,18 @@ pub(crate) fn hashes() -> Result<Hashes, TaskError> {
         hashes.insert(file, sha256(&bytes));
     }
     Ok(hashes)
+}
+
+/// Leaves out the Markdown pages, on which no sweep or slow test depends.
+pub(crate) fn without_prose(mut files: Hashes) -> Hashes {
+    files.retain(|file, _| Path::new(file).extension().is_none_or(|extension| extension != "md"));
+    files
+}
+
+/// A file that was edited, added or removed.
+pub(crate) fn first_difference<'h>(before: &'h Hashes, after: &'h Hashes) -> Option<&'h str> {
+    let mut files = before.keys().chain(after.keys());
+    files.find(|file| before.get(*file) != after.get(*file)).map(String::as_str)
 }
 
 /// A SHA-256 hash in hexadecimal.

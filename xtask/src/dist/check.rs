@@ -1,6 +1,9 @@
 //! `cargo xtask release check`: installs Formwork as a user would, and tries each installation with an empty home.
+//!
+//! It is the last step before a release, so it refuses sources whose slow tests have not passed. `release dist` does not,
+//! since users run that to package Formwork for their own machines.
 
-use super::{absolute, failed};
+use super::{absolute, failed, slow_tests};
 use crate::{TaskError, output, root};
 use std::io::{BufRead as _, BufReader};
 use std::path::Path;
@@ -11,6 +14,7 @@ pub(crate) fn run(sources: &[&str]) -> Result<(), TaskError> {
     if sources.is_empty() {
         return Err(TaskError::Usage);
     }
+    slow_tests::require_passed()?;
     for source in sources {
         let scratch = tempfile::tempdir().map_err(failed(Path::new(source)))?;
         let prefix = scratch.path().to_string_lossy();

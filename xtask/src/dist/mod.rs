@@ -3,6 +3,7 @@
 pub(crate) mod check;
 mod debian;
 mod notices;
+pub(crate) mod slow_tests;
 
 use crate::{TaskError, output, root, site, sources};
 use std::fmt::Write as _;

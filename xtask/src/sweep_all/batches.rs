@@ -115,10 +115,8 @@ pub(super) fn of_round(round: u64) -> Vec<Batch> {
     }
     batches.push(Batch::sweep(&format!("versus-helm testing/edits/chart --edits 5 --seed {round}")));
     // These are the same in every round, so they run only once.
-    batches.push(Batch::test("slow_ --ignored", Vec::new()));
-    batches.push(Batch::test("::v1_30:: --ignored", Vec::new()));
+    batches.push(Batch { variables: Vec::new(), line: "release slow-tests".to_owned() });
     batches.push(Batch::test("thirty_previews --ignored", Vec::new()));
-    batches.push(Batch::test("no_canary_from_any_entrance --ignored", Vec::new()));
     // With its first seeds, this campaign also asserts that it tries nearly every kind of refactoring.
     let first_seeds = vec![("FORMWORK_SEED", "1".to_owned()), ("FORMWORK_REFACTORINGS", "25".to_owned())];
     batches.push(Batch::test("metamorphic::refactor::", first_seeds));

@@ -4,7 +4,7 @@
 
 mod batches;
 
-use crate::sources::{self, Hashes};
+use crate::sources::{self, Hashes, without_prose};
 use crate::{TaskError, cargo, process};
 use batches::Batch;
 use serde::{Deserialize, Serialize};
@@ -67,8 +67,7 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
         // A batch of tests builds the sources as they are when it starts.
         let mut now = without_prose(sources::hashes()?);
         now.extend(program_versions(&bin)?);
-        let mut files = now.keys().chain(progress.inputs.keys());
-        if let Some(file) = files.find(|file| now.get(*file) != progress.inputs.get(*file)) {
+        if let Some(file) = sources::first_difference(&progress.inputs, &now) {
             return Err(failure(format!(
                 "`{file}` changed during the run: start again in a checkout to which nothing writes"
             )));
@@ -102,12 +101,6 @@ fn program_versions(bin: &Path) -> Result<Hashes, TaskError> {
             .insert(program.display().to_string(), format!("{} {:?}", metadata.len(), metadata.modified()));
     }
     Ok(versions)
-}
-
-/// The files on which a batch's result can depend.
-fn without_prose(mut files: Hashes) -> Hashes {
-    files.retain(|file, _| Path::new(file).extension().is_none_or(|extension| extension != "md"));
-    files
 }
 
 /// Runs a batch in a process of its own, and prints its result.
