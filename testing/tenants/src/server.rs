@@ -2,7 +2,7 @@
 
 use crate::api::Routes;
 use crate::{Campaign, Error};
-use formwork_rig::Project;
+use formwork_rig::{Project, Terraform, output_of};
 use serde_json::Value;
 use std::fs::{self, File};
 use std::path::Path;
@@ -28,6 +28,8 @@ impl<'a> Installation<'a> {
         let plugins = tempfile::tempdir()?;
         let variables = [("FORMWORK_PLUGIN_DIR", plugins.path().display().to_string())];
         let project = Project::new(campaign.formwork, &["local"], &variables)?;
+        // The project's own copy of the provider is in its home, where the servers do not look.
+        output_of(project.command("provider install --mirror").arg(Terraform::locate()?.mirror()))?;
         project.run("init --include local --include postgres")?;
         // With it, the project would own the stacks that it applies.
         fs::remove_file(project.directory().join("formwork.json"))?;
