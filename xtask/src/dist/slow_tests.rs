@@ -5,7 +5,7 @@ use crate::{TaskError, cargo, output, process, test};
 
 const RECORD: &str = "slow-tests";
 
-/// The filters of the ignored tests that a release needs. The others are helper processes, or need more than the rig.
+/// The filters of the ignored tests that a release needs. The others are helper processes, or left to sweeps and trials.
 const FILTERS: [&str; 2] = ["slow_", "::v1_30::"];
 
 /// Runs the slow tests. One that is skipped fails the run.
